@@ -11,6 +11,9 @@ import (
 	"strings"
 )
 
+// MaxGrants is how many grants a key has at most.
+const MaxGrants = 16
+
 // Verb is what a grant allows.
 type Verb string
 

@@ -1,5 +1,7 @@
 package event
 
+import "github.com/runlog/runlog/event/scan"
+
 // In AG-UI, the content of a message or of a tool result is a string or an array of content parts (text, image, …).
 // This file converts other array elements into such parts, so that AG-UI clients can read the event.
 //
@@ -43,7 +45,7 @@ func (s *validator) part(a *attribute, v byteRange) {
 	// Any other value of a tool, such as 7 or a row of data, becomes a text part with its JSON. In other content it is an error,
 	// which s.object reports.
 	if a.form == formToolOutput {
-		s.put(v, `{"type":"text","text":`+quote(string(s.text(v)))+`}`)
+		s.put(v, `{"type":"text","text":`+scan.Quote(string(s.text(v)))+`}`)
 		return
 	}
 	s.object(v, a.of)

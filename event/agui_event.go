@@ -47,7 +47,7 @@ type Header struct {
 	Outcome Outcome
 	// Dialogue lists the interrupts that a RUN_STARTED resumes or a RUN_FINISHED raises. nil means none.
 	Dialogue *Dialogue
-	// CallsReview is for an event that can put whole tool calls into the transcript ([ListsCalls]), and so could replace an
+	// CallsReview is for an event that can put whole tool calls into the transcript ([interrupts.ListsCalls]), and so could replace an
 	// approved call. If an approval waits behind the event's run, the node that proposes the event checks this first.
 	// CallsReview is the version of the thread at that check: see [Review].
 	CallsReview Review

@@ -7,9 +7,9 @@ import "github.com/tidwall/gjson"
 // notes the first error that it cannot correct (the "flaw"), and collects edits for the others, such as removing a null field.
 // A byteRange is the position of a JSON value in the event, with its quotes. It is zero if the value is absent.
 
-// maxHeaderID is the maximum size of ids inside events. Ids are kept while they are open, and hashed when they are
+// MaxHeaderID is the maximum size of ids inside events. Ids are kept while they are open, and hashed when they are
 // used.
-const maxHeaderID = 1024
+const MaxHeaderID = 1024
 
 // parseHeader reads the header of an event, which must be a valid JSON object. It returns the event as it is to be
 // stored. This is raw itself, unless the published client would fail at something in it that can be corrected. If a
@@ -93,10 +93,10 @@ func (s *validator) fill(h *Header) {
 	}
 }
 
-// id returns a string field, cut to maxHeaderID bytes.
+// id returns a string field, cut to MaxHeaderID bytes.
 func (s *validator) id(n headerField) string {
 	id := s.stringAt(s.headerValues[n])
-	return id[:min(len(id), maxHeaderID)]
+	return id[:min(len(id), MaxHeaderID)]
 }
 
 func (h *Header) flaw(reason string) {

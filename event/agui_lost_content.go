@@ -22,7 +22,7 @@ func (e *Event) FlagLostCalls(isStored func(messageID string) bool) {
 		if !hasElements(scan.Field(message, "tool_calls")) || hasElements(scan.Field(message, "toolCalls")) {
 			continue
 		}
-		if isStored == nil || !isStored(textField(message, "id")) {
+		if isStored == nil || !isStored(scan.TextField(message, "id")) {
 			e.Header.flaw(path + ".toolCalls is missing" + openAIAdvice)
 			return
 		}
@@ -32,14 +32,14 @@ func (e *Event) FlagLostCalls(isStored func(messageID string) bool) {
 // LostPart describes the first part of a user's message that neither readers nor models would get. It returns "" if there is none.
 func (e *Event) LostPart() string {
 	for path, message := range e.listedMessages() {
-		if textField(message, "role") != "user" {
+		if scan.TextField(message, "role") != "user" {
 			continue
 		}
 		parts := scan.Elements(scan.Field(message, "content"))
 		for part, ok := parts.Next(); ok; part, ok = parts.Next() {
 			if !isKnownPart(part) {
 				return fmt.Sprintf(`%s has a part that AG-UI does not know, with the type %q; write a picture as `+
-					`{"type":"image","source":{"type":"url","value":URL}}`, path, textField(part, "type"))
+					`{"type":"image","source":{"type":"url","value":URL}}`, path, scan.TextField(part, "type"))
 			}
 		}
 	}
@@ -47,11 +47,11 @@ func (e *Event) LostPart() string {
 }
 
 func isKnownPart(part []byte) bool {
-	kind, source := textField(part, "type"), scan.Field(part, "source")
+	kind, source := scan.TextField(part, "type"), scan.Field(part, "source")
 	if slices.Contains([]string{"", "text", "binary"}, kind) { // a part without a type is a flaw already
 		return true
 	}
-	return messagePart.kinds[kind] != nil && source != nil && partSource.kinds[textField(source, "type")] != nil
+	return messagePart.kinds[kind] != nil && source != nil && partSource.kinds[scan.TextField(source, "type")] != nil
 }
 
 // listedMessages yields the messages in the input of a RUN_STARTED or in a MESSAGES_SNAPSHOT, each with its path in the event.
@@ -78,13 +78,4 @@ func hasElements(list []byte) bool {
 	elements := scan.Elements(list)
 	_, ok := elements.Next()
 	return ok
-}
-
-// textField returns the text of a field, or "" if it is no string.
-func textField(object []byte, name string) string {
-	value := scan.Field(object, name)
-	if !scan.IsString(value) {
-		return ""
-	}
-	return string(scan.Text(value[1 : len(value)-1]))
 }

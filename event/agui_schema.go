@@ -14,7 +14,7 @@ type form uint8
 const (
 	formAny        form = iota // any JSON value
 	formString                 // a string
-	formID                     // an id or a name: no half surrogate pairs, at most maxHeaderID bytes
+	formID                     // an id or a name: no half surrogate pairs, at most MaxHeaderID bytes
 	formEnum                   // one of several strings
 	formInteger                // an integer that JavaScript represents exactly
 	formCount                  // the same, but not negative

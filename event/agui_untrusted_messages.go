@@ -58,8 +58,14 @@ func MarkUntrusted(events []Event) ([]Event, error) {
 // that may only create runs must not send them.
 func HasResult(events []Event) bool {
 	return slices.ContainsFunc(events, func(e Event) bool {
-		return e.Header.Type == TypeToolCallResult || e.Header.Type == TypeRunFinished &&
-			slices.ContainsFunc(matchingFields(bareOf(e.Raw), "result"), func(s fieldMatch) bool { return !scan.IsNull(s.value) })
+		if e.Header.Type != TypeRunFinished {
+			return e.Header.Type == TypeToolCallResult
+		}
+		raw := e.Raw
+		if _, bare, wrapped := Unwrap(raw); wrapped {
+			raw = bare
+		}
+		return slices.ContainsFunc(matchingFields(raw, "result"), func(s fieldMatch) bool { return !scan.IsNull(s.value) })
 	})
 }
 

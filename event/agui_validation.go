@@ -278,8 +278,8 @@ func (s *validator) string(a *attribute, v byteRange) {
 		case bytes.IndexByte(text, '\\') >= 0 && HalfSurrogate(string(text)):
 			s.reportFlaw("holds half of a surrogate pair")
 		// Decoding can only shorten a string, so only a long one is decoded to measure it.
-		case len(text)-2 > maxHeaderID && len(s.stringAt(v)) > maxHeaderID:
-			s.reportFlaw(fmt.Sprintf("has over %d bytes", maxHeaderID))
+		case len(text)-2 > MaxHeaderID && len(s.stringAt(v)) > MaxHeaderID:
+			s.reportFlaw(fmt.Sprintf("has over %d bytes", MaxHeaderID))
 		}
 	case formEnum:
 		if !slices.Contains(a.values, s.stringAt(v)) {

@@ -22,6 +22,9 @@ type HolderID string
 // ProducerID identifies an idempotent producer of a stream. It has the same form as a [RunID].
 type ProducerID string
 
+// KeyID is the id of an access key: 16 characters of 0-9 and a-z. It is not secret.
+type KeyID string
+
 // SID is the internal id of a run. Unlike a [RunID], it has a fixed size.
 type SID [16]byte
 

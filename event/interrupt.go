@@ -1,10 +1,6 @@
 package event
 
-import (
-	"encoding/json"
-
-	"github.com/runlog/runlog/event/scan"
-)
+import "encoding/json"
 
 // InterruptStatus is the status of an interrupt.
 type InterruptStatus string
@@ -20,7 +16,7 @@ const (
 	// InterruptReplaced occurs only in the refusal [InterruptNotPending]. A later run has used the id of the interrupt or of
 	// its tool call again. So a decision with that id could apply to something that its sender has not seen.
 	InterruptReplaced InterruptStatus = "replaced"
-	// InterruptReopened occurs only in that refusal, too. The sender has not seen all earlier decisions: see [SeenDecisionsKey].
+	// InterruptReopened occurs only in that refusal, too. The sender has not seen all earlier decisions: see [interrupts.SeenDecisionsKey].
 	InterruptReopened InterruptStatus = "reopened"
 )
 
@@ -46,7 +42,7 @@ type Interrupt struct {
 	ByRunID     RunID           `json:"byRunId,omitempty"`  // the run that resumed it; absent while pending
 	// AnsweredBy is the credential that has sent the decision, in a secure cluster.
 	AnsweredBy Creator `json:"answeredBy,omitzero"`
-	// ToolCall is the call as the approver saw it, without any edit. In a [ThreadView], this field is set only while the run
+	// ToolCall is the call as the approver saw it, without any edit. In a [reads.ThreadView], this field is set only while the run
 	// that has resolved the interrupt is open.
 	ToolCall *InterruptCall `json:"toolCall,omitempty"`
 	// Verdict is that of the decision. It is absent while pending.
@@ -75,17 +71,9 @@ const NeedsKey = "runlog.needs"
 // a payload whose field approved is a boolean. Interrupts from before [command.LevelLifetimes] lack it.
 const ExpectsKey = "runlog.expects"
 
-// IndependentKey is a field of the metadata of RUN_STARTED. With the value true, the run begins an independent job.
-//
-// A run that is created with the option newBranch follows no earlier run. That can mean two things. It can be an edit of a chat's
-// first message, which replaces the interrupts of the old branch. Or it can be one of several independent jobs in one thread,
-// which must not do that. The field independent of the request says which it is.
-const IndependentKey = "runlog.independent"
-
-// IsIndependent reports whether a RUN_STARTED has the mark [IndependentKey]. Apply stores the result, so the rule must not change.
-func IsIndependent(started []byte) bool {
-	return string(scan.Field(scan.Field(started, "metadata"), IndependentKey)) == "true"
-}
+// AskedByKey is a field in the metadata of an entry of input.resume. It names the interrupted run. The decision is rejected if
+// the interrupt with that id now comes from another run.
+const AskedByKey = "runlog.askedBy"
 
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.
 type InterruptQuery struct {
@@ -117,9 +105,6 @@ type ListedInterrupt struct {
 	CallOutcome CallOutcome `json:"callOutcome,omitempty"`
 	ResultRunID RunID       `json:"resultRunId,omitempty"`
 }
-
-// MaxInterruptPageBytes is the [Interrupt.Size] of its interrupts after which a page ends.
-const MaxInterruptPageBytes = 4 << 20
 
 // Size returns the bytes of the interrupt's texts that can be large.
 func (i *Interrupt) Size() int {

@@ -76,8 +76,8 @@ func (h *Header) interruptID(i int, v gjson.Result) (string, bool) {
 		h.flaw(fmt.Sprintf("over %d interrupts", MaxInterrupts))
 	case v.Type != gjson.String || v.Str == "":
 		h.flaw("an interrupt has no id")
-	case len(v.Str) > maxHeaderID:
-		h.flaw(fmt.Sprintf("an interrupt's id has over %d bytes", maxHeaderID))
+	case len(v.Str) > MaxHeaderID:
+		h.flaw(fmt.Sprintf("an interrupt's id has over %d bytes", MaxHeaderID))
 	default:
 		return v.Str, true
 	}

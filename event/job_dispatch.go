@@ -1,7 +1,5 @@
 package event
 
-import "encoding/json"
-
 // This file has what decides when a run gets a host: its agent, its concurrency limit, and what it waits for. With these, runs
 // serve as the jobs of a job queue.
 
@@ -49,13 +47,3 @@ type Wait struct {
 	For   WaitReason `json:"for"`
 	Until Time       `json:"until,omitempty"` // when the wait ends at the latest
 }
-
-// QueuedRun is a run that waits for its thread, with the messages of its input. Its JSON is part of the API.
-type QueuedRun struct {
-	Run
-	Messages json.RawMessage `json:"messages"`
-}
-
-// QueuedEventName is the name of the CUSTOM event with which the stream of a thread tells that its queue has changed.
-// The event is not in the log. Its value is {"runIds": […]}, and it repeats the cursor of the event before it.
-const QueuedEventName = "runlog.queued"

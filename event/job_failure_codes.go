@@ -1,5 +1,8 @@
 package event
 
+// CodeHostLost is the code of the RUN_ERROR that the cluster writes for a lost host.
+const CodeHostLost = "host_lost"
+
 // CodeTooManyTakeovers is the code of the RUN_ERROR for a run that crashes its hosts.
 const CodeTooManyTakeovers = "too_many_takeovers"
 

@@ -1,71 +1,25 @@
 package event
 
-import (
-	"encoding/json"
+import "encoding/json"
 
-	"github.com/runlog/runlog/event/scan"
-)
-
-// A retry is a new run that continues a failed one. For example, a run finishes the step "model", and fails in "charge". Its retry
-// keeps the result of "model", and runs "charge" again. Every host of the retry must continue in the same way, so the retry's
-// RUN_STARTED stores how: in a [RetryNote].
-
-// RetryKey is a field of the metadata of a retry's RUN_STARTED. Its value is a [RetryNote].
-const RetryKey = "runlog.retry"
-
-// RetryNote says how a retry continues the failed run. Its JSON is stored.
-type RetryNote struct {
-	Leftover // transcripts and other projections leave these messages and calls out
-	// ByCause is set from [command.LevelEndings] on, and turns on two rules that older retries lack. The step whose failure has made the
-	// agent throw always runs again. And sleeps and timeouts that were still open start again.
-	ByCause bool `json:"byCause,omitempty"`
-	// ByCancel is set from [command.LevelCancelCauses] on, and turns on two more rules. If step A has failed and the program has therefore
-	// cancelled step B, then B runs again together with A. And a step that is recorded as the loser of a race keeps its failure
-	// or its cancel.
-	ByCancel bool `json:"byCancel,omitempty"`
-	// RetryKept is an option of the request. Normally a step keeps its outcome if it is unclear whether the agent has gone on
-	// without it ([RetryDoubts]). With RetryKept it runs again, also in the children that the retry continues. It needs ByCancel.
-	RetryKept bool `json:"retryKept,omitempty"`
-	// Forced is the option "force": the retry ignores each [RetryObstacle.Forceable] obstacle, also in the children that it
-	// continues. It is stored as [Run.Forced], and so not in this JSON.
-	Forced bool `json:"-"`
-	// From is the option "from": a top-level step that runs again with all later ones, even if they have finished. The host gets
-	// the records that it would have got if it had taken over when that step first began.
-	From string `json:"from,omitempty"`
-	// MayPass lets a forced retry bypass later runs of the thread, which would otherwise prevent it. Notes from before [command.LevelIdleRuns] lack it.
-	// It is only an input for the plan, so it is not stored.
-	MayPass bool `json:"-"`
-	// Passed has the bypassed runs, the oldest first. Each has ended without a step, a child, a tool call or a reply.
-	Passed []RunID `json:"passed,omitempty"`
+// RetriedSteps is what a retry continues from the failed runs before it. Its host treats the records as those of an earlier
+// host of its own run. The JSON is part of the API.
+type RetriedSteps struct {
+	// Records are those of all failed runs, the oldest first. They lack the failures that the retry tries again.
+	Records []RetriedRecord `json:"retried"`
+	// Calls has the ids of the tool calls that those runs have made.
+	Calls []string `json:"retriedCalls"`
+	// Results has the ids of the calls whose results stay.
+	Results []string `json:"retriedResults"`
 }
 
-// MaxPassedRuns limits [RetryNote.Passed].
-const MaxPassedRuns = 1000
-
-// Leftover has the ids of the messages and calls that a failed run has left unfinished, or has made after [RetryNote.From]. With
-// From, an id that several of these calls share is listed once for each. Its JSON is stored.
-type Leftover struct {
-	Messages []string `json:"messages,omitempty"`
-	Calls    []string `json:"calls,omitempty"`
+// RetriedRecord is a step record of a failed run.
+type RetriedRecord struct {
+	// Event is the content of the record. For example, {"begin":"model#2"} says that the step "model#2" has begun.
+	Event json.RawMessage `json:"event"`
+	// Events are the events that the record refers to. In the log, they stand directly before it.
+	Events []json.RawMessage `json:"events,omitempty"`
+	// Optional says that the step began after a failure that is tried again. So the agent need not call it. If the agent
+	// calls it, a stored outcome counts.
+	Optional bool `json:"optional,omitempty"`
 }
-
-// RetryNoteOf returns the note in the RUN_STARTED of a retry. It is the zero value if there is none.
-func RetryNoteOf(started []byte) (note RetryNote) {
-	_ = json.Unmarshal(scan.Field(scan.Field(started, "metadata"), RetryKey), &note)
-	return note
-}
-
-// PassedBy returns [RetryNote.Passed] from the RUN_STARTED of a retry.
-func PassedBy(started []byte) (runs []RunID) {
-	note := scan.Field(scan.Field(started, "metadata"), RetryKey)
-	list := scan.Elements(scan.Field(note, "passed"))
-	for id, ok := list.Next(); ok && scan.IsString(id); id, ok = list.Next() {
-		withoutQuotes := id[1 : len(id)-1]
-		runs = append(runs, RunID(scan.Text(withoutQuotes)))
-	}
-	return runs
-}
-
-// DeferredCopy returns the id of a call that a retry inherits. A run can defer a child until its own end, for example to clean
-// up. Its retry then gets a copy of that child, whose thread follows from this id: see [CallID.Thread].
-func DeferredCopy(retry, child RunID) CallID { return CallOf(string(retry) + "\x00" + string(child)) }

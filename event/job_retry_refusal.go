@@ -22,7 +22,7 @@ type NotRetryable struct {
 	ChildRunID RunID `json:"childRunId,omitempty"`
 	// Again is set if force would allow a retry from a step. It has the steps that may then run again, finished or not.
 	Again *StepNames `json:"again,omitempty"`
-	// Limit is set if the thread has more runs after the failed one than force can bypass. It is that number, [MaxPassedRuns].
+	// Limit is set if the thread has more runs after the failed one than force can bypass. It is that number, [retries.MaxPassedRuns].
 	Limit int `json:"limit,omitempty"`
 }
 

@@ -90,7 +90,7 @@ type Run struct {
 	Outcome         json.RawMessage `json:"outcome,omitempty"`
 	Usage           json.RawMessage `json:"usage,omitempty"`
 	Result          json.RawMessage `json:"result,omitempty"`
-	ResultTypes     json.RawMessage `json:"resultTypes,omitempty"` // see [TypesKey]
+	ResultTypes     json.RawMessage `json:"resultTypes,omitempty"` // see [childrun.TypesKey]
 	CancelRequested bool            `json:"cancelRequested,omitempty"`
 	Grammar         Grammar         `json:"grammar"`
 	Open            *Open           `json:"open,omitempty"` // absent in lists

@@ -1,14 +1,8 @@
 package event
 
-import (
-	"errors"
-	"strings"
-)
+import "strings"
 
 // This file has the queries and results with which readers list runs and read their records, page by page.
-
-// ErrBadCursor says that a cursor does not come from a list.
-var ErrBadCursor = errors.New("not a cursor of a listing")
 
 // Page is the result of one read of a stream: consecutive records, and the stream's tail at that time.
 //
@@ -17,13 +11,6 @@ type Page struct {
 	Records []Record
 	Tail    Offset
 	Ended   bool // a terminal event is at Tail-1
-}
-
-// StepRecordPage is the result of one search for the step records of a run. More can follow while Next < Tail.
-type StepRecordPage struct {
-	Records []Record
-	Next    Offset // where the next search continues
-	Tail    Offset
 }
 
 // Scope says which runs a projection includes. In a request, the zero value stands for the projection's default.
@@ -80,11 +67,6 @@ type RunQuery struct {
 func (q *RunQuery) HasPrefixes(run RunID, thread ThreadID) bool {
 	return strings.HasPrefix(string(run), q.Prefix) && strings.HasPrefix(string(thread), q.ThreadPrefix) &&
 		(strings.HasPrefix(string(run), q.GrantedPrefix) || strings.HasPrefix(string(thread), q.GrantedPrefix))
-}
-
-// InPeriod reports whether t is since or later, and before until. A bound that is nil does not apply.
-func InPeriod(t Time, since, until *Time) bool {
-	return (since == nil || t >= *since) && (until == nil || t < *until)
 }
 
 // LeaseStateNone selects runs without a lease in a [RunQuery].

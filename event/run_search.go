@@ -16,16 +16,6 @@ type RunFilter struct {
 	ThreadPrefix string // of the id of the run's thread
 }
 
-// Readable lists the runs that a caller may read. The zero value contains no run.
-type Readable struct {
-	Prefixes []string // of the ids of runs, or of their threads
-	Threads  []ThreadID
-	Runs     []RunID
-}
-
-// Allows reports whether a caller may do something with a run in a thread.
-type Allows func(Verb, RunID, ThreadID) bool
-
 // SearchQuery requests one page of a search.
 type SearchQuery struct {
 	// Words must all be in one message. Words in double quotes must stand together.

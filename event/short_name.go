@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// MaxNameBytes is the size in JSON up to which [ShortName] keeps a name.
-const MaxNameBytes = 256
+// maxNameBytes is the size in JSON up to which [ShortName] keeps a name.
+const maxNameBytes = 256
 
 const (
 	ellipsis = "…"
@@ -21,12 +21,12 @@ const (
 // response can repeat it many times. So a long name becomes its beginning, "…" and a hash. Different names stay different, and a
 // short form is its own short form.
 func ShortName(name string) string {
-	if len(name) <= MaxNameBytes/escapeBytes || len(beginningInJSON(name, MaxNameBytes)) == len(name) {
+	if len(name) <= maxNameBytes/escapeBytes || len(beginningInJSON(name, maxNameBytes)) == len(name) {
 		return name
 	}
 	hash := sha256.Sum256([]byte(name))
 	mark := ellipsis + hex.EncodeToString(hash[:nameHashBytes])
-	return beginningInJSON(name, MaxNameBytes-len(mark)) + mark
+	return beginningInJSON(name, maxNameBytes-len(mark)) + mark
 }
 
 // beginningInJSON returns the first characters of a text that take at most limit bytes in a JSON string.

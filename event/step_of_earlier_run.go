@@ -35,13 +35,3 @@ type EarlierRecord struct {
 	// TOOL_CALL_RESULT. A record with "emitted":N has N.
 	Events []json.RawMessage `json:"events,omitempty"`
 }
-
-// EarlierSteps is what a run continues from earlier runs.
-type EarlierSteps struct {
-	Steps []EarlierStep
-	Runs  []RunID // the runs whose records Steps contains
-	// Replayed are the failed runs whose work the present run does again from its beginning, as a retry would.
-	Replayed []RunID
-	// UndoneIn is the run that may have undone the kept steps after its failure. The present run must then begin no step.
-	UndoneIn RunID
-}

@@ -1,10 +1,6 @@
 package event
 
-import (
-	"slices"
-
-	"github.com/runlog/runlog/event/scan"
-)
+import "github.com/runlog/runlog/event/scan"
 
 // StepRecordSource is the source of a RAW event that is a step record. A host stores the start and the result of each
 // step in such events, so that the next host does not repeat the step. Only writers of the run may read their content.
@@ -64,31 +60,12 @@ func HideStepRecord(raw []byte) []byte {
 	return append(visible, raw[done:]...)
 }
 
-// HasStepRecord reports whether one of the events is a step record, bare or wrapped.
-func HasStepRecord(events []Event) bool {
-	return slices.ContainsFunc(events, func(e Event) bool {
-		_, bare, _ := Unwrap(e.Raw)
-		return IsStepRecord(e.Raw) || IsStepRecord(bare)
-	})
-}
-
 // StepRecordField returns a field of a step record's content. It returns nil for other events.
 func StepRecordField(raw []byte, name string) []byte {
-	if content := lastField(raw, "event"); scan.IsObject(content) && IsStepRecord(raw) {
-		return lastField(content, name)
+	if content := scan.Field(raw, "event"); scan.IsObject(content) && IsStepRecord(raw) {
+		return scan.Field(content, name)
 	}
 	return nil
-}
-
-// lastField returns the value of the last field with that name, or nil.
-func lastField(object []byte, want string) (found []byte) {
-	fields := scan.Fields(object)
-	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
-		if string(scan.Text(name)) == want {
-			found = value
-		}
-	}
-	return found
 }
 
 // mayNameStepRecord is a quick test that almost all other events fail: the text has the end of [StepRecordSource], or an

@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event/scan"
 )
 
 // TestWrapUnwrap: an event in a record keeps its bytes, at any position of the chunk in the record.
 func TestWrapUnwrap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		raw := []byte(`{"type": ` + quote(rapid.String().Draw(t, "type")) + `,"a":[{"chunk":"}\"]"}] }`)
+		raw := []byte(`{"type": ` + scan.Quote(rapid.String().Draw(t, "type")) + `,"a":[{"chunk":"}\"]"}] }`)
 		seq := rapid.Uint64Range(0, MaxRecordSeq).Draw(t, "seq")
 		wrapped := Wrap([]byte("x"), seq, raw)[1:]
 		if len(wrapped) > len(raw)+WrapBytes {

@@ -22,7 +22,7 @@ func TestRevokingRemovesWhatTheKeyCreated(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	create := func(id, creator event.KeyID) command.Command {
-		return &command.CreateKey{ID: id, Creator: creator, Public: event.PublicKey{id[0]}, Grants: []event.Grant{{May: []event.Verb{event.MayObserve}}}}
+		return &command.CreateKey{ID: id, Creator: creator, Public: command.PublicKey{id[0]}, Grants: []event.Grant{{May: []event.Verb{event.MayObserve}}}}
 	}
 	subscribe := func(id command.SubscriptionID, owner event.KeyID) command.Command {
 		return &command.OwnedSubscribe{Owner: owner, Subscribe: command.Subscribe{ID: id, Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}}}
@@ -70,8 +70,8 @@ func TestKeysChanged(t *testing.T) {
 		command.Command
 		changes bool
 	}{
-		{&command.CreateKey{ID: "k", Public: event.PublicKey{1}}, true}, {command.CreateRun{Run: "r", Thread: "r"}, false},
-		{command.RotateKey{ID: "k", Public: event.PublicKey{2}}, true}, {command.RevokeKey{ID: "k"}, true}, {command.RevokeKey{ID: "k"}, false},
+		{&command.CreateKey{ID: "k", Public: command.PublicKey{1}}, true}, {command.CreateRun{Run: "r", Thread: "r"}, false},
+		{command.RotateKey{ID: "k", Public: command.PublicKey{2}}, true}, {command.RevokeKey{ID: "k"}, true}, {command.RevokeKey{ID: "k"}, false},
 	} {
 		before := m.KeysChanged()
 		m.do(t, c.Command)
@@ -91,15 +91,15 @@ func TestRotatedKeyHasItsOldHalfForAWhile(t *testing.T) {
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)
-	m.do(t, &command.CreateKey{ID: "k", Public: event.PublicKey{1}})
+	m.do(t, &command.CreateKey{ID: "k", Public: command.PublicKey{1}})
 	far := event.Time(1 << 50)
-	m.do(t, command.RotateKey{ID: "k", Public: event.PublicKey{2}, OldUntil: far})
-	m.do(t, command.RotateKey{ID: "k", Public: event.PublicKey{3}, OldUntil: 1}) // over already
+	m.do(t, command.RotateKey{ID: "k", Public: command.PublicKey{2}, OldUntil: far})
+	m.do(t, command.RotateKey{ID: "k", Public: command.PublicKey{3}, OldUntil: 1}) // over already
 	k := m.AccessKey("k")
 	if len(k.Halves) != 2 || k.Halves[0].Public[0] != 3 || k.Halves[0].Until != 0 || k.Halves[1].Public[0] != 1 || k.Halves[1].Until != far {
 		t.Errorf("%+v", k.Halves)
 	}
-	m.do(t, command.RotateKey{ID: "k", Public: event.PublicKey{4}})
+	m.do(t, command.RotateKey{ID: "k", Public: command.PublicKey{4}})
 	if k := m.AccessKey("k"); len(k.Halves) != 1 || k.Halves[0].Public[0] != 4 {
 		t.Errorf("%+v", k.Halves)
 	}

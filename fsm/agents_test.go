@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -63,7 +64,7 @@ func TestAgentsWithSettingsAreLimited(t *testing.T) {
 
 // deadlockOfALimit gives the only slot of an agent to a caller. Its child needs the limit of the run "keeper", whose host has died.
 func deadlockOfALimit(t tb) []command.Command {
-	begins, one, thread := new(ev(t, started)), event.Limit{Key: "k", Max: 1}, event.CallOf("k").Thread("t")
+	begins, one, thread := new(ev(t, started)), event.Limit{Key: "k", Max: 1}, childrun.CallOf("k").Thread("t")
 	return []command.Command{
 		command.SetAgent{AgentPatch: event.AgentPatch{Concurrency: new(1)}},
 		command.CreateRun{Run: "keeper", Thread: "u", Started: begins, Limit: one, TakeoverMs: new(int64(1000))},

@@ -10,7 +10,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/internal/test/workload"
@@ -129,7 +131,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
-		ctx, awaited := context.Background(), map[event.RunID][]event.CallID{}
+		ctx, awaited := context.Background(), map[event.RunID][]childrun.CallID{}
 		deferred := map[event.ThreadID]bool{} // no host waits for such a child, so its end wakes nobody
 		for c := range l.draw(t, 400) {
 			for i, cmd := range c.entry.Commands {
@@ -144,7 +146,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 				r, await := must(l.RunHead(ctx, o.ID)), o.Await()
 				deferred[r.ThreadID] = deferred[r.ThreadID] || r.DeferOn != 0
 				caller, _ := l.RunHead(ctx, r.CallerRunID)
-				isOpen := func(call event.CallID) bool {
+				isOpen := func(call childrun.CallID) bool {
 					id, ended, _ := l.Called(ctx, call.Thread(r.ThreadID))
 					child, _ := l.RunHead(ctx, id)
 					return !ended || child.DeferOn != 0 || deferred[call.Thread(r.ThreadID)]
@@ -188,7 +190,7 @@ func TestOpenCallCanEnd(t *testing.T) {
 				if _, ended, _ := l.Called(ctx, call); ended {
 					continue
 				}
-				thread := must(l.Thread(ctx, call, event.ThreadQuery{Limit: event.MaxRunLimit}))
+				thread := must(l.Thread(ctx, call, reads.ThreadQuery{Limit: event.MaxRunLimit}))
 				if !slices.ContainsFunc(thread.Runs, isOpen) && !slices.ContainsFunc(thread.Interrupts, isPending) {
 					t.Fatalf("nothing can end the call %s", asJSON(thread))
 				}

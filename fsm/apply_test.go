@@ -8,6 +8,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -291,8 +293,8 @@ func TestHeadStaysSmall(t *testing.T) {
 	long := strings.Repeat("x", event.MaxIDBytes)
 	r := stored.Run{Head: stored.Head{ID: event.RunID(long), Thread: event.ThreadID(long), Parent: event.RunID(long), Holder: event.HolderID(long),
 		Status: event.StatusRunning, Lease: event.LeaseStateHeld, LogHead: stored.LogHead{Tail: event.MaxOffset, Chain: 1 << 63}, UpdatedAt: 1 << 50}}
-	for i := range event.MaxOpenSpans {
-		r.Open = append(r.Open, event.Span{Seq: uint64(1_000_000 + 100*i)})
+	for i := range grammar.MaxOpenSpans {
+		r.Open = append(r.Open, grammar.Span{Seq: uint64(1_000_000 + 100*i)})
 	}
 	b := r.EncodeHead()
 	if len(b) > 4<<10 {
@@ -366,7 +368,7 @@ func TestRunsListing(t *testing.T) {
 	if ids, err := m.ThreadRuns(t.Context(), "t1"); err != nil || len(ids) != n/2 || ids[0] != "r01" {
 		t.Errorf("thread runs %v, %v", ids, err)
 	}
-	if _, _, err := m.Runs(t.Context(), event.RunQuery{Cursor: "x"}); !errors.Is(err, event.ErrBadCursor) {
+	if _, _, err := m.Runs(t.Context(), event.RunQuery{Cursor: "x"}); !errors.Is(err, reads.ErrBadCursor) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -197,7 +198,7 @@ func allReadResults(m *machine) (all []string) {
 	add(m.Runs(ctx, event.RunQuery{Summary: true}))
 	add(m.ThreadRecords(ctx, "t", event.ThreadCursor{}, 100, 1<<20))
 	add(m.ThreadStepRecords(ctx, "t", event.ThreadCursor{}, 100, 1<<20))
-	view, err := m.Thread(ctx, "t", event.ThreadQuery{})
+	view, err := m.Thread(ctx, "t", reads.ThreadQuery{})
 	add(view, err)
 	transcript, release, err := m.ThreadTranscript(ctx, "t", view.Cursor)
 	if add(err); err == nil {

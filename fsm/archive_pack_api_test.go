@@ -19,6 +19,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -334,7 +335,7 @@ func TestErrorsOfTheBucket(t *testing.T) {
 			"run":            asErr(m.Run(ctx, "a")),
 			"records":        asErr(m.Records(ctx, "a", 0, 10, 1000)),
 			"transcript":     asErr(m.transcriptOf(ctx, "b", event.ScopeThread)),
-			"thread":         asErr(m.Thread(ctx, "t", event.ThreadQuery{})),
+			"thread":         asErr(m.Thread(ctx, "t", reads.ThreadQuery{})),
 			"thread records": asErr(m.ThreadRecords(ctx, "t", event.ThreadCursor{}, 10, 1000)),
 			"fork":           asErr(m.Messages(ctx, "fork", 0, 10, 1000)),
 			"backup":         m.Backup(ctx, &backup),
@@ -381,7 +382,7 @@ func TestThreadNeedsFewRoundTrips(t *testing.T) {
 		m.archiveAll(t)
 		ctx := t.Context()
 		for name, read := range map[string]func() error{
-			"page":       func() error { return asErr(m.Thread(ctx, "t", event.ThreadQuery{Limit: 100})) },
+			"page":       func() error { return asErr(m.Thread(ctx, "t", reads.ThreadQuery{Limit: 100})) },
 			"transcript": func() error { return asErr(m.transcriptOf(ctx, "r99", event.ScopeThread)) },
 			"branch":     func() error { return asErr(m.transcriptOf(ctx, "r99", event.ScopeBranch)) },
 			"folds": func() error {
@@ -392,7 +393,7 @@ func TestThreadNeedsFewRoundTrips(t *testing.T) {
 				return err
 			},
 			"records in pages": func() (err error) {
-				for page := (event.ThreadRecordPage{}); err == nil && page.Next != (event.ThreadCursor{Ordinal: 99, Offset: 3}); {
+				for page := (reads.ThreadRecordPage{}); err == nil && page.Next != (event.ThreadCursor{Ordinal: 99, Offset: 3}); {
 					page, err = m.ThreadRecords(ctx, "t", page.Next, 20, 1<<20)
 				}
 				return err
@@ -489,7 +490,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			func() error { return asErr(m.Run(ctx, "a")) },
 			func() error { return asErr(m.transcriptOf(ctx, "c", event.ScopeThread)) },
 			func() error { return asErr(m.FoldThread(ctx, "t", "b", projection.KindTranscript)) },
-			func() error { return asErr(m.Thread(ctx, "t", event.ThreadQuery{})) },
+			func() error { return asErr(m.Thread(ctx, "t", reads.ThreadQuery{})) },
 			func() error { return asErr(m.ThreadRecords(ctx, "t", event.ThreadCursor{}, 100, 1<<20)) },
 			func() error { return asErr(m.Messages(ctx, "fork", 0, 100, 1<<20)) },
 		} {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -113,7 +114,7 @@ func useAll(m *Machine, t *testing.T) (err error) {
 	if _, err := m.Run(t.Context(), "asks"); err != nil {
 		return err
 	}
-	if _, err := m.Thread(t.Context(), "t", event.ThreadQuery{}); err != nil {
+	if _, err := m.Thread(t.Context(), "t", reads.ThreadQuery{}); err != nil {
 		return err
 	}
 	if _, err := m.Changes(t.Context(), 0, 100); err != nil {

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/lease"
@@ -23,7 +24,7 @@ type dispatchWorld struct {
 	steady, restored *machine
 	lessor           *lease.Lessor
 	created          int
-	calls            map[event.RunID][]event.CallID
+	calls            map[event.RunID][]childrun.CallID
 	waits            map[event.RunID]*command.ReleaseToWait // the last one of each run
 	yielded          map[event.RunID]event.Epoch            // the epoch in which a run is without its slot
 }
@@ -126,7 +127,7 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 	switch r := rapid.SampledFrom(held).Draw(t, "held"); rapid.SampledFrom([]string{"call", "call", "release", "release", "take", "place"}).Draw(t, "host") {
 	case "call":
 		w.created++
-		call := event.CallOf(fmt.Sprint(w.created))
+		call := childrun.CallOf(fmt.Sprint(w.created))
 		c := command.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: ptr(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
 		if c.Agent = rapid.SampledFrom([]event.AgentName{r.Agent, "", "n"}).Draw(t, "called agent"); r.Limit != nil {
 			c.Limit = *r.Limit
@@ -216,7 +217,7 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &dispatchWorld{steady: open(t, ""), restored: open(t, ""), lessor: lease.New()}
-		w.calls, w.waits, w.yielded = map[event.RunID][]event.CallID{}, map[event.RunID]*command.ReleaseToWait{}, map[event.RunID]event.Epoch{}
+		w.calls, w.waits, w.yielded = map[event.RunID][]childrun.CallID{}, map[event.RunID]*command.ReleaseToWait{}, map[event.RunID]event.Epoch{}
 		defer w.steady.close(t)
 		defer w.restored.close(t)
 		w.steady.OnLease(func(_ uint64, views []command.LeaseView) { w.lessor.Changed(views) })
@@ -316,7 +317,7 @@ func TestRunsFromBeforeClaims(t *testing.T) {
 
 func TestChildrenAreListedAndKept(t *testing.T) {
 	t.Parallel()
-	child := event.CallOf("k").Thread("t")
+	child := childrun.CallOf("k").Thread("t")
 	everywhere(t, func(m *machine) {
 		m.do(t, command.RaiseLevel{Level: command.LevelClaims})
 		m.do(t,

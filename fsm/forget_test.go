@@ -11,7 +11,9 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -76,7 +78,7 @@ func TestTenPeriodsLeaveNoMoreKeysThanTwo(t *testing.T) {
 	for period := 1; period <= 10; period++ {
 		for n := range 40 {
 			id := event.RunID(fmt.Sprint(period, "-", n))
-			chat, child := event.ThreadID("chat"+id), event.CallOf("k").Thread(event.ThreadID(id))
+			chat, child := event.ThreadID("chat"+id), childrun.CallOf("k").Thread(event.ThreadID(id))
 			end := batch(t, id, finished)
 			created := s.try(command.CreateRun{Run: id, Thread: event.ThreadID(id), Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000})[0]
 			end.Epoch = &created.Run.Epoch
@@ -178,7 +180,7 @@ func TestOldHostIsFencedFromANewRun(t *testing.T) {
 
 func TestNeededIDsStay(t *testing.T) {
 	t.Parallel()
-	child := event.RunID(event.CallOf("k").Thread("t"))
+	child := event.RunID(childrun.CallOf("k").Thread("t"))
 	ended := batch(t, "r", started, finished)
 	for name, c := range map[string]struct {
 		before []command.Command
@@ -219,7 +221,7 @@ func TestRunsOutliveForgottenIDs(t *testing.T) {
 			s := newForgetter(t, "")
 			s.must(append(commandsOf(t, "asks", "approves, calls", "caller ends"), forgetting(nil), command.DeleteRun{Run: "caller"})...)
 			interrupts := func() string {
-				return string(must(json.Marshal(must(s.Thread(t.Context(), "t", event.ThreadQuery{})).Interrupts)))
+				return string(must(json.Marshal(must(s.Thread(t.Context(), "t", reads.ThreadQuery{})).Interrupts)))
 			}
 			want := interrupts()
 			s.pass(forgetHours)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/search"
 	"github.com/runlog/runlog/fsm/stored"
@@ -216,7 +217,7 @@ func TestSearchesDoNotWaitForEachOther(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { _, err := m.Search(ctx, event.SearchQuery{Words: "w0x"}, allRuns); done <- err }()
 	<-waits
-	got, _ := m.hits(t, "word", event.Readable{Runs: []event.RunID{"local"}})
+	got, _ := m.hits(t, "word", reads.Readable{Runs: []event.RunID{"local"}})
 	if cancel(); !errors.Is(<-done, context.Canceled) || got != "local/m" {
 		t.Errorf("got %q", got)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
@@ -14,7 +15,7 @@ func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
 	defer m.close(t)
 	expect := func(want string) {
 		t.Helper()
-		v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+		v, err := m.Thread(t.Context(), "t", reads.ThreadQuery{})
 		if err != nil || len(v.Interrupts) != 1 || string(v.Interrupts[0].Response) != want {
 			t.Fatalf("%+v, %v; want the answer %q", v.Interrupts, err, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -30,7 +31,7 @@ func TestLimitsAreExact(t *testing.T) {
 		return times(n, func(i int) event.StreamName { return event.StreamName(fmt.Sprint("s", i)) })
 	}
 	call := func(i int, on event.StatusSet) command.Command {
-		thread := event.CallOf(fmt.Sprint(i)).Thread("t")
+		thread := childrun.CallOf(fmt.Sprint(i)).Thread("t")
 		return command.CreateRun{Run: event.RunID(thread), Thread: thread, Started: begins, Caller: "r", CallerEpoch: 1, DeferOn: on}
 	}
 	for name, c := range map[string]struct {
@@ -111,7 +112,7 @@ func TestLimitsBelongToATenant(t *testing.T) {
 	for i := range command.MaxSubscriptions {
 		expect(true, subscribe(fmt.Sprint("beta:", i), "beta:s/*"))
 	}
-	for i := range event.MaxKeys - 2 {
+	for i := range command.MaxKeys - 2 {
 		expect(true, key(fmt.Sprint(i), "beta"))
 	}
 	expect(false, subscribe("acme:first", ""), key("a", "acme")) // at this level, all tenants share the limits

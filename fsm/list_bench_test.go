@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 // BenchmarkList reads a page of each kind of list. There are 100,000 runs in 10,000 threads: ended runs with every
@@ -88,7 +89,7 @@ func BenchmarkList(b *testing.B) {
 	})
 	b.Run("thread view", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := m.Thread(b.Context(), "thread-77", event.ThreadQuery{}); err != nil {
+			if _, err := m.Thread(b.Context(), "thread-77", reads.ThreadQuery{}); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/workload"
 	"github.com/runlog/runlog/projection"
 )
@@ -55,7 +56,7 @@ func (m *machine) readResults() map[string]string {
 		about("inbox", r.RunID)(m.Inbox(ctx, r.RunID))
 	}
 	for id := range threads {
-		about("thread", id)(m.Thread(ctx, id, event.ThreadQuery{}))
+		about("thread", id)(m.Thread(ctx, id, reads.ThreadQuery{}))
 		about("runs of a thread", id)(m.Runs(ctx, event.RunQuery{ThreadID: id}))
 		about("records of a thread", id)(m.ThreadRecords(ctx, id, event.ThreadCursor{}, 100, 1<<20))
 		about("call", id)(m.Called(ctx, id))

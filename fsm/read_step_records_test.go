@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -24,7 +25,7 @@ func writeSteps(t testing.TB, m *machine, steps, deltas, size int) {
 
 // allStepRecords returns the number of step records of the run, and of the pages that have them.
 func allStepRecords(t testing.TB, m *machine) (records, pages int) {
-	for page := (event.StepRecordPage{Tail: 1}); page.Next < page.Tail; pages++ {
+	for page := (reads.StepRecordPage{Tail: 1}); page.Next < page.Tail; pages++ {
 		var err error
 		if page, err = m.StepRecords(t.Context(), "r", page.Next, 1000, 4<<20); err != nil {
 			t.Fatal(err)

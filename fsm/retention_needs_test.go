@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // commandsOf builds the commands of a thread, by the name of each step.
 func commandsOf(t *testing.T, steps ...string) (commands []command.Command) {
-	child, approves := event.CallOf("k").Thread("t"), resumingStart("resolved", "q")
+	child, approves := childrun.CallOf("k").Thread("t"), resumingStart("resolved", "q")
 	held := func(run event.RunID, raws ...string) command.Command {
 		a := batch(t, run, raws...)
 		a.Epoch = ptr(event.Epoch(1))

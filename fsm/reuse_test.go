@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 // turnWithIDsAgain returns a turn of an agent whose provider restarts its call ids, and whose text continues in the
@@ -66,7 +67,7 @@ func TestInterruptIDsAgain(t *testing.T) {
 	}
 	pending := func(by event.RunID) {
 		t.Helper()
-		v, err := m.Thread(context.Background(), "t", event.ThreadQuery{})
+		v, err := m.Thread(context.Background(), "t", reads.ThreadQuery{})
 		if err != nil || len(v.Interrupts) != 1 || v.Interrupts[0].Status != event.InterruptPending || v.Interrupts[0].RunID != by {
 			t.Fatalf("%v, %+v", err, v.Interrupts)
 		}

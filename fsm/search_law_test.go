@@ -21,6 +21,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
@@ -233,14 +234,14 @@ func (c *conversations) changeFile(change func(path string, data []byte) error) 
 	}
 }
 
-func (c *conversations) caller() event.Readable {
-	may := event.Readable{Prefixes: pickOne(c.t, []string{""}, []string{""}, []string{"a:"}, []string{"b:", "a:id1"}, nil)}
+func (c *conversations) caller() reads.Readable {
+	may := reads.Readable{Prefixes: pickOne(c.t, []string{""}, []string{""}, []string{"a:"}, []string{"b:", "a:id1"}, nil)}
 	may.Threads = rapid.SliceOfN(rapid.SampledFrom(sampleThreads), 0, 1).Draw(c.t, "threads")
 	may.Runs = rapid.SliceOfN(rapid.SampledFrom(append([]event.RunID{"none"}, c.runs...)), 0, 2).Draw(c.t, "runs")
 	return may
 }
 
-func mayRead(may event.Readable, r *event.Run) bool {
+func mayRead(may reads.Readable, r *event.Run) bool {
 	return slices.ContainsFunc(may.Prefixes, func(p string) bool {
 		return strings.HasPrefix(string(r.RunID), p) || strings.HasPrefix(string(r.ThreadID), p)
 	}) ||
@@ -317,7 +318,7 @@ func messageText(m gjson.Result) string {
 	return comparableText(text)
 }
 
-func (c *conversations) checkSearch(runs []shownRun, may event.Readable, f event.RunFilter) {
+func (c *conversations) checkSearch(runs []shownRun, may reads.Readable, f event.RunFilter) {
 	phrase := rapid.SliceOfN(rapid.SampledFrom(sampleWords), 1, 2).Draw(c.t, "phrase")
 	terms := []string{strings.Join(phrase, " "), pickOne(c.t, "#", "#", "rass", "明", "look")}
 	var want, got []string
@@ -361,7 +362,7 @@ func (c *conversations) firstOffset(run event.RunID, message string) int {
 	return slices.IndexFunc(c.m.raws(c.t, run, 0), func(raw string) bool { return strings.Contains(raw, `"`+message+`"`) })
 }
 
-func (c *conversations) checkStats(runs []shownRun, may event.Readable, f event.RunFilter) {
+func (c *conversations) checkStats(runs []shownRun, may reads.Readable, f event.RunFilter) {
 	got, err := c.m.Stats(context.Background(), f, may)
 	if err != nil {
 		c.t.Fatal(err)

@@ -14,9 +14,10 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
-var allRuns = event.Readable{Prefixes: []string{""}}
+var allRuns = reads.Readable{Prefixes: []string{""}}
 
 // addRun writes an ended run. input is the content of its list of messages.
 func (m *machine) addRun(t tb, run event.RunID, thread event.ThreadID, input string, events ...string) {
@@ -40,7 +41,7 @@ func textChunk(id, text string) string {
 }
 
 // hits returns the hits of a search as "run/message".
-func (m *machine) hits(t tb, words string, may event.Readable) (string, event.SearchPage) {
+func (m *machine) hits(t tb, words string, may reads.Readable) (string, event.SearchPage) {
 	t.Helper()
 	page, err := m.Search(context.Background(), event.SearchQuery{Words: words}, may)
 	if err != nil {
@@ -131,7 +132,7 @@ func TestFindingWithArchivedRuns(t *testing.T) {
 	joined.restoreFrom(t, m)
 	packs.reset(func(context.Context) error { return errors.New("down") })
 
-	ctx, tenant := context.Background(), event.Readable{Prefixes: []string{"a:"}}
+	ctx, tenant := context.Background(), reads.Readable{Prefixes: []string{"a:"}}
 	for _, node := range []*machine{m, joined} {
 		if got, page := node.hits(t, "word", tenant); got != "a:new/q" || page.ScannedRuns != 1 || page.ArchivedRuns != 1 {
 			t.Errorf("search: %+v", page)
@@ -160,7 +161,7 @@ func TestFindingWhileRunsChange(t *testing.T) {
 	for range 3 {
 		readers.Go(func() {
 			for ctx.Err() == nil {
-				_, searchErr := m.Search(ctx, event.SearchQuery{Words: "word"}, event.Readable{Prefixes: []string{"r"}, Threads: []event.ThreadID{"t"}})
+				_, searchErr := m.Search(ctx, event.SearchQuery{Words: "word"}, reads.Readable{Prefixes: []string{"r"}, Threads: []event.ThreadID{"t"}})
 				_, statsErr := m.Stats(ctx, event.RunFilter{}, allRuns)
 				_, summaryErr := m.ThreadSummary(ctx, "t")
 				if err := errors.Join(searchErr, statsErr, summaryErr); err != nil && ctx.Err() == nil {
@@ -184,7 +185,7 @@ func TestFindingWhileRunsChange(t *testing.T) {
 }
 
 // pages returns the hits of all pages of one hit each as "run/message", and the cursors. It calls between after the first.
-func (m *machine) pages(t tb, q event.SearchQuery, may event.Readable, between func()) (hits, cursors []string) {
+func (m *machine) pages(t tb, q event.SearchQuery, may reads.Readable, between func()) (hits, cursors []string) {
 	t.Helper()
 	for q.Limit = 1; ; {
 		page, err := m.Search(context.Background(), q, may)
@@ -214,7 +215,7 @@ func (m *machine) openRunAt(t tb, at event.Time, run event.RunID) {
 // A tenant gets the same pages and cursors, whatever other tenants have written.
 func TestSearchCursorsShowNothingOfOthers(t *testing.T) {
 	t.Parallel()
-	tenant := event.Readable{Prefixes: []string{"a:"}}
+	tenant := reads.Readable{Prefixes: []string{"a:"}}
 	var seen [2][]string
 	for others := range seen {
 		m := open(t, "")
@@ -254,7 +255,7 @@ func TestSearchCursorOfAChangedRun(t *testing.T) {
 			m.openRunAt(t, c.older, "a:1")
 			m.openRunAt(t, 20, "a:2")
 			q := event.SearchQuery{Words: "word", RunFilter: event.RunFilter{Status: event.StatusRunning}}
-			hits, _ := m.pages(t, q, event.Readable{Threads: []event.ThreadID{"a:t"}}, func() {
+			hits, _ := m.pages(t, q, reads.Readable{Threads: []event.ThreadID{"a:t"}}, func() {
 				m.do(t, c.changes...)
 				m.openRunAt(t, 5000, "a:newer")
 			})
@@ -280,7 +281,7 @@ func TestLateFailuresWithFilters(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		filter        event.RunFilter
-		may           event.Readable
+		may           reads.Readable
 		calls, failed uint64
 	}{
 		"all":      {event.RunFilter{}, allRuns, 3, 2},
@@ -288,7 +289,7 @@ func TestLateFailuresWithFilters(t *testing.T) {
 		"until":    {event.RunFilter{Until: new(event.Time(1004))}, allRuns, 2, 1},
 		"prefix":   {event.RunFilter{Prefix: "asks1"}, allRuns, 1, 1},
 		"success":  {event.RunFilter{Prefix: "asks0"}, allRuns, 1, 0},
-		"a ticket": {event.RunFilter{Status: event.StatusWaiting}, event.Readable{Runs: []event.RunID{"asks1"}}, 1, 0},
+		"a ticket": {event.RunFilter{Status: event.StatusWaiting}, reads.Readable{Runs: []event.RunID{"asks1"}}, 1, 0},
 	} {
 		s, err := m.Stats(t.Context(), c.filter, c.may)
 		if want := []event.ToolStats{{Name: "pay", Calls: c.calls, Failed: c.failed}}; err != nil || !slices.Equal(s.Tools, want) {

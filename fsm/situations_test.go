@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -30,7 +31,7 @@ const asksForApproval = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","i
 
 func situations(t tb) []situation {
 	type commands = []command.Command
-	call := event.CallOf("k")
+	call := childrun.CallOf("k")
 	thread, child := call.Thread("t"), event.RunID(call.Thread("t"))
 	begins, user := ptr(ev(t, started)), &event.Sender{Creator: event.Creator{Key: "user"}}
 	approves := func(id string) *event.Event {
@@ -54,7 +55,7 @@ func situations(t tb) []situation {
 	})
 	answered := slices.Concat(childAsks, commands{command.CreateRun{Run: "answer", Thread: thread, Started: approves("q")}})
 	answerAgain := command.CreateRun{Run: "again", Thread: thread, Started: approves("q")}
-	waitForChild := &command.ReleaseToWait{Run: "main", Epoch: 1, Calls: []event.CallID{call}}
+	waitForChild := &command.ReleaseToWait{Run: "main", Epoch: 1, Calls: []childrun.CallID{call}}
 	asksAgain := func(agent event.AgentName) commands {
 		return commands{command.CreateRun{Run: "reply", Thread: thread, Started: begins, Agent: agent}, batch(t, "reply", interruptedEnd("q"))}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/frames"
@@ -113,11 +114,11 @@ func hashedSteps(t *testing.T) []command.Command {
 		command.NoteWebhook{ID: "web", Failing: true},
 		command.Refound{ClusterID: "d"},
 		command.RaiseLevel{Level: command.LevelAccess},
-		&command.CreateKey{ID: "k", Name: "n", Grants: []event.Grant{{May: []event.Verb{event.MayRead}, Prefix: ptr("a:")}}, Public: event.PublicKey{1}, ExpiresAt: ptr(event.Time(9))},
-		command.RotateKey{ID: "k", Public: event.PublicKey{2}, OldUntil: 1 << 50},
+		&command.CreateKey{ID: "k", Name: "n", Grants: []event.Grant{{May: []event.Verb{event.MayRead}, Prefix: ptr("a:")}}, Public: command.PublicKey{1}, ExpiresAt: ptr(event.Time(9))},
+		command.RotateKey{ID: "k", Public: command.PublicKey{2}, OldUntil: 1 << 50},
 		&command.OwnedSubscribe{Owner: "k", Subscribe: command.Subscribe{ID: "owned", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "a:/*", URL: "http://h", LeaseMs: 1000}}},
 		command.RevokeKey{ID: "k"},
-		&command.CreateKey{ID: "l", Public: event.PublicKey{3}},
+		&command.CreateKey{ID: "l", Public: command.PublicKey{3}},
 		command.ForgetKeys{},
 		command.RaiseLevel{Level: command.LevelSteps},
 		command.RaiseLevel{Level: command.LevelArchive},
@@ -145,13 +146,13 @@ func hashedSteps(t *testing.T) []command.Command {
 		command.ExpireLease{Run: "w1", Epoch: 2, Tail: 1},
 		&command.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{2}, Picks: []command.Pick{{Run: "w1", Epoch: 2, Company: 1}}},
 		command.CreateRun{Run: "w4", Thread: "w", Started: ptr(ev(t, started)), Interrupt: true})
-	child, takes := event.CallOf("k").Thread("c"), batch(t, "c1", string(event.TakeRecord(1)))
+	child, takes := childrun.CallOf("k").Thread("c"), batch(t, "c1", string(event.TakeRecord(1)))
 	takes.Epoch = ptr(event.Epoch(2))
 	add(command.CreateRun{Run: "c1", Thread: "c", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "c", Max: 1}},
 		command.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
 		command.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "c1", CallerEpoch: 1},
 		command.SetSlot{Run: "c1", Epoch: 1, Yield: true},
-		&command.ReleaseToWait{Run: "c1", Epoch: 1, Until: 1 << 40, Message: true, Calls: []event.CallID{event.CallOf("k")}},
+		&command.ReleaseToWait{Run: "c1", Epoch: 1, Until: 1 << 40, Message: true, Calls: []childrun.CallID{childrun.CallOf("k")}},
 		command.CreateRun{Run: "c2", Thread: "c", Started: ptr(ev(t, started)), Enqueue: true},
 		command.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
 		takes,
@@ -170,7 +171,7 @@ func hashedSteps(t *testing.T) []command.Command {
 		command.CreateRun{Run: "o4", Thread: "o3", Parent: "o3", Retry: true, Started: ptr(ev(t, started))},
 		command.AcquireLease{Run: "o4", Holder: "h", LeaseMs: 1000, KnowsRetries: true},
 		&command.ClaimNewRuns{Holder: "h", LeaseMs: 1000, Runs: []command.NewRun{{Run: "w4"}}})
-	timed, deferred, copied := event.CallOf("timed").Thread("e"), event.CallOf("deferred").Thread("e"), event.CallOf("copied").Thread("e")
+	timed, deferred, copied := childrun.CallOf("timed").Thread("e"), childrun.CallOf("deferred").Thread("e"), childrun.CallOf("copied").Thread("e")
 	add(command.RaiseLevel{Level: command.LevelEndings},
 		command.CreateRun{Run: "e1", Thread: "e", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000, TimeoutMs: 4},
 		command.CreateRun{Run: event.RunID(timed), Thread: timed, Started: ptr(ev(t, started)), Caller: "e1", CallerEpoch: 1, TimeoutMs: 1000},
@@ -182,7 +183,7 @@ func hashedSteps(t *testing.T) []command.Command {
 			Deferred: []command.DeferredChild{{Run: event.RunID(copied), Started: ev(t, started), On: event.EveryEnd}}},
 		command.SetClock{AheadMs: 5},
 		&command.CreateKey{ID: "f", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{OnBusy: "enqueue"}}}})
-	job := event.CallOf("job").Thread("j")
+	job := childrun.CallOf("job").Thread("j")
 	add(command.RaiseLevel{Level: command.LevelJobs},
 		command.CreateRun{Run: "j0", Thread: "j0", Started: ptr(ev(t, started)), TakeoverMs: ptr(int64(1))},
 		command.ExpireRun{Run: "j0", Tail: 1, MaxBytes: 4096},
@@ -229,7 +230,7 @@ func hashedSteps(t *testing.T) []command.Command {
 		command.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000, Tagged: true})
 	records := batch(t, "tagged", started, `{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`)
 	records.Epoch = ptr(event.Epoch(1_000_000_001)) // the first epoch after the restore
-	cleanup := event.CallOf("clean").Thread("tagged")
+	cleanup := childrun.CallOf("clean").Thread("tagged")
 	add(command.CreateRun{
 		Run: event.RunID(cleanup), Thread: cleanup, Started: ptr(ev(t, started)), Caller: "tagged", CallerEpoch: *records.Epoch,
 		DeferOn: event.EveryEnd, Append: &records.Batch, Tagged: true,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/pricelist"
 )
@@ -96,7 +97,7 @@ func chatOfFiveRuns(b *testing.B, n int) (commands []command.Command) {
 		commands = append(commands, events)
 	}
 	customer := fmt.Sprintf(`,"customer":"%d","shard":"%d"`, n%500, n%10)
-	caller, childThread := turn("-calls", customer), event.CallOf("research").Thread(thread)
+	caller, childThread := turn("-calls", customer), childrun.CallOf("research").Thread(thread)
 	caller.Holder, caller.LeaseMs = "host", 30_000
 	child := turn("", "")
 	child.Run, child.Thread, child.Caller, child.CallerEpoch = event.RunID(childThread), childThread, caller.Run, 1

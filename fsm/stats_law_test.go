@@ -15,7 +15,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/pricelist"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/internal/timetable"
@@ -180,7 +182,7 @@ func (w *workshop) execute(create command.CreateRun, r *doneRun, decision string
 	}
 	epoch := w.apply(command.AcquireLease{Run: r.id, Holder: "host", LeaseMs: 30_000, Agent: created.Agent, KnowsRetries: true}).Run.Epoch
 	for range pickOne(w.t, 0, 1, 0, 0, 2) {
-		if thread := event.CallOf(w.id()).Thread(r.thread); strings.Count(string(thread), "/") < 3 {
+		if thread := childrun.CallOf(w.id()).Thread(r.thread); strings.Count(string(thread), "/") < 3 {
 			agent := pickOne[event.AgentName](w.t, "", "research")
 			w.execute(command.CreateRun{Run: event.RunID(thread), Thread: thread, Caller: r.id, CallerEpoch: epoch, Agent: agent}, &doneRun{caller: r}, "")
 		}
@@ -251,10 +253,10 @@ func (w *workshop) query(since event.Time, zone string, by event.Grouping) event
 	return q
 }
 
-type credential struct{ read, write event.Readable }
+type credential struct{ read, write reads.Readable }
 
 func (w *workshop) credentials() []credential {
-	some := event.Readable{Prefixes: []string{"a:"}}
+	some := reads.Readable{Prefixes: []string{"a:"}}
 	for _, r := range w.done {
 		if pickOne(w.t, false, true) {
 			some.Runs = append(some.Runs, r.id)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 const (
@@ -60,9 +61,9 @@ func (m *machine) threadRaws(t tb, id event.ThreadID, after event.ThreadCursor, 
 	}
 }
 
-func (m *machine) thread(t tb, id event.ThreadID) event.ThreadView {
+func (m *machine) thread(t tb, id event.ThreadID) reads.ThreadView {
 	t.Helper()
-	v, err := m.Thread(ctxOf(t), id, event.ThreadQuery{})
+	v, err := m.Thread(ctxOf(t), id, reads.ThreadQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,15 +104,15 @@ func TestThreadOrder(t *testing.T) {
 		if v.Cursor != (event.ThreadCursor{Ordinal: 1, Offset: 2}) || v.ActiveRun == nil || v.ActiveRun.RunID != "d" || len(v.Runs) != 4 || v.Runs[0].RunID != "d" {
 			t.Fatalf("%s: %+v", where, v)
 		}
-		v, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "d", Limit: 1})
+		v, err := m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "d", Limit: 1})
 		if err != nil || len(v.Runs) != 1 || v.NextCursor == "" {
 			t.Fatalf("%s: %+v, %v", where, v, err)
 		}
-		v, err = m.Thread(t.Context(), "t", event.ThreadQuery{Head: "d", Limit: 1, Before: v.NextCursor})
+		v, err = m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "d", Limit: 1, Before: v.NextCursor})
 		if err != nil || len(v.Runs) != 1 || v.Runs[0].RunID != "a" || v.NextCursor != "" {
 			t.Fatalf("%s: %+v, %v", where, v, err)
 		}
-		if _, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "nobody"}); !errors.Is(err, event.ErrRunNotFound) {
+		if _, err := m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "nobody"}); !errors.Is(err, event.ErrRunNotFound) {
 			t.Fatal(err)
 		}
 	})
@@ -279,7 +280,7 @@ func TestThreadsByActivity(t *testing.T) {
 		if list, next, err := m.Threads(t.Context(), "tr1", 100, ""); err != nil || len(list) != 10 || next != "" {
 			t.Fatalf("%s: %v %q %v", where, list, next, err)
 		}
-		if _, _, err := m.Threads(t.Context(), "", 1, "zz"); !errors.Is(err, event.ErrBadCursor) {
+		if _, _, err := m.Threads(t.Context(), "", 1, "zz"); !errors.Is(err, reads.ErrBadCursor) {
 			t.Fatal(err)
 		}
 	})
@@ -299,11 +300,11 @@ func TestDeletedDecisionAfterASnapshot(t *testing.T) {
 	defer m.close(t)
 	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished), command.DeleteRun{Run: "answers"})
 	m.restoreFrom(t, m)
-	v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+	v, err := m.Thread(t.Context(), "t", reads.ThreadQuery{})
 	if err != nil || len(v.Interrupts) != 1 || v.Interrupts[0].ByRunID != "answers" || v.Interrupts[0].Response != nil {
 		t.Errorf("%+v, %v", v.Interrupts, err)
 	}
-	if _, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "answers"}); !errors.Is(err, event.ErrRunDeleted) {
+	if _, err := m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "answers"}); !errors.Is(err, event.ErrRunDeleted) {
 		t.Errorf("the deleted run as head: %v", err)
 	}
 }

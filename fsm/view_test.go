@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
@@ -76,8 +77,8 @@ func (m *machine) readers(ctx context.Context) map[string]func() error {
 			_, _, err := m.RunsAmong(ctx, event.RunQuery{}, map[event.RunID]event.Epoch{"held": 1})
 			return err
 		},
-		"thread":         func() error { _, err := m.Thread(ctx, "t", event.ThreadQuery{}); return err },
-		"thread's chain": func() error { _, err := m.Thread(ctx, "t", event.ThreadQuery{Head: "held"}); return err },
+		"thread":         func() error { _, err := m.Thread(ctx, "t", reads.ThreadQuery{}); return err },
+		"thread's chain": func() error { _, err := m.Thread(ctx, "t", reads.ThreadQuery{Head: "held"}); return err },
 		"threads":        func() error { _, _, err := m.Threads(ctx, "", 9, ""); return err },
 		"thread's records": func() error {
 			_, err := m.ThreadRecords(ctx, "t", event.ThreadCursor{}, 9, 1<<20)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/agents"
 	"github.com/runlog/runlog/gateway/appends"
@@ -62,7 +63,7 @@ type Threads interface {
 	threads.Reader
 	// Changes reads the stream of changes from an offset. First and Tail are always set. If from is outside of
 	// them, the page has no changes.
-	Changes(ctx context.Context, from event.Offset, max int) (event.ChangePage, error)
+	Changes(ctx context.Context, from event.Offset, max int) (reads.ChangePage, error)
 	// WatchChanges subscribes to the stream of changes.
 	WatchChanges() Watch
 }

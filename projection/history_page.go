@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 )
 
 // PageQuery selects whole turns of a history. A turn is a message of the user and all messages up to the next one. So a page
@@ -28,7 +28,7 @@ type Page struct {
 	Next string
 }
 
-// Page returns a part of the list. The error is [event.ErrBadCursor] if the list lacks the turn that q.Before names.
+// Page returns a part of the list. The error is [reads.ErrBadCursor] if the list lacks the turn that q.Before names.
 func (l HistoryList) Page(q PageQuery) (Page, error) {
 	starts, cursors := l.turns()
 	// The page has the turns from first up to, but not including, end. A cursor names the turn before a page, so it is one less than
@@ -36,7 +36,7 @@ func (l HistoryList) Page(q PageQuery) (Page, error) {
 	end := len(cursors)
 	if q.Before != "" {
 		if end = slices.Index(cursors, q.Before) + 1; end == 0 {
-			return Page{}, event.ErrBadCursor
+			return Page{}, reads.ErrBadCursor
 		}
 	}
 	first := slices.Index(cursors[:end], q.From) + 1

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 )
 
 func TestPagesMakeTheHistory(t *testing.T) {
@@ -44,7 +45,7 @@ func TestCursorOfAPageInAChangedHistory(t *testing.T) {
 	if got, err := page(two+","+three, older); err != nil || string(got.AppendAll(nil)) != "["+two+"]" || got.Next != "" {
 		t.Errorf("after a purge: %s, %v", got.AppendAll(nil), err)
 	}
-	if _, err := page(one+`,{"id":"2","role":"user","content":"edited"}`, older); !errors.Is(err, event.ErrBadCursor) {
+	if _, err := page(one+`,{"id":"2","role":"user","content":"edited"}`, older); !errors.Is(err, reads.ErrBadCursor) {
 		t.Errorf("after an edit: %v", err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -136,7 +138,7 @@ func (f *eventFields) runEnd(openCalls func() []Call) runEnd[string] {
 // endOfRun is [eventFields.runEnd] for the calls of a tool history. It also knows a run that no host has got. A transcript does not,
 // because the prompt of a run must be the same for its hosts before and after an upgrade.
 func (t *toolsFold) endOfRun(f *eventFields, at event.Offset) runEnd[string] {
-	if at == 1 && f.typ == event.TypeRunError && textOf(f.raw, "code") == event.CodeHostLost && textOf(f.raw, "message") == event.UnhostedMessage {
+	if at == 1 && f.typ == event.TypeRunError && textOf(f.raw, "code") == event.CodeHostLost && textOf(f.raw, "message") == grammar.UnhostedMessage {
 		return runEnd[string]{kind: endUnhosted}
 	}
 	return f.runEnd(t.openCalls)
@@ -165,7 +167,7 @@ func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterru
 // asks something while it runs.
 func roleOfNamedCall(interrupt []byte) subjectRole {
 	switch reason := textOf(interrupt, "reason"); {
-	case event.TermsOf(interrupt).ExpectsApproval, reason == "tool_call", reason == "tool_approval": // of AG-UI, and of the adapters
+	case interrupts.TermsOf(interrupt).ExpectsApproval, reason == "tool_call", reason == "tool_approval": // of AG-UI, and of the adapters
 		return subjectOfApproval
 	case reason == "approval":
 		return subjectOfLabel

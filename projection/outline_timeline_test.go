@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 type outline struct {
@@ -109,7 +110,7 @@ func TestOutlineHasWaitsAndTakenMessages(t *testing.T) {
 	var records []event.Record
 	for i, raw := range []string{
 		`{"type":"RUN_STARTED"}`,
-		string(event.WaitingEvent(event.Wait{For: event.WaitCalls, Until: 7}).Raw),
+		string(grammar.WaitingEvent(event.Wait{For: event.WaitCalls, Until: 7}).Raw),
 		`{"type":"CUSTOM","name":"other","value":{"for":"time"}}`,
 		`{"type":"CUSTOM","name":"runlog.waiting","value":{"for":1}}`,
 		`{"type":"CUSTOM","name":"runlog.taken","value":{"runId":"q","messages":[1,{"id":"u","role":"user","content":[]}]}}`,

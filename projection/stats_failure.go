@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/failedstep"
 )
@@ -37,7 +38,7 @@ func (t *failureTallier) addStepRecord(raw []byte) {
 	if !bytes.Contains(raw, []byte(`"failure"`)) { // saves parsing nearly all records once more
 		return
 	}
-	if cause := event.CauseOfFailure(raw); cause != nil {
+	if cause := childrun.CauseOfFailure(raw); cause != nil {
 		// In JavaScript, the name of many classes is just "Error".
 		t.failure.Exception = failureText(cmp.Or(goString(scan.Field(cause, "className")), goString(scan.Field(cause, "name"))))
 		t.failure.ExceptionMessage = failureText(goString(scan.Field(cause, "message")))

@@ -2,6 +2,7 @@ package projection
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -313,7 +314,7 @@ type stamp struct {
 }
 
 func (f *eventFields) stamp() stamp {
-	at, ok := event.ParseTimestamp(f.get(fTimestamp))
+	at, ok := imports.ParseTimestamp(f.get(fTimestamp))
 	return stamp{at, ok}
 }
 

@@ -4,18 +4,18 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/event/scan"
 )
 
 // A retry begins by withdrawing what the failed run has left unfinished. The metadata of its RUN_STARTED lists these messages and
-// calls under [event.RetryKey], with their original ids. Models use ids again, so [uniqueIDs] gives each use its own unique id:
+// calls under [retries.Key], with their original ids. Models use ids again, so [uniqueIDs] gives each use its own unique id:
 // the second call "c1" of a run becomes "c1--2". A fold must find that unique id before it can remove the call or the message.
 
-// leftover returns the ids in one list of a RUN_STARTED's [event.Leftover].
+// leftover returns the ids in one list of a RUN_STARTED's [retries.Leftover].
 func (f *eventFields) leftover(list string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		ids := scan.Elements(scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), list))
+		ids := scan.Elements(scan.Field(scan.Field(f.get(fMetadata), retries.Key), list))
 		for id, ok := ids.Next(); ok; id, ok = ids.Next() {
 			if scan.IsString(id) && !yield(string(keyBytes(id))) {
 				return
@@ -28,7 +28,7 @@ func (f *eventFields) leftover(list string) iter.Seq[string] {
 func (n *uniqueIDs) withdrawLeftoverCalls(f *eventFields, remove func(key string)) {
 	resolve := n.call
 	// "from" names the step from which the run is retried. The list then also has the finished calls after that step.
-	if scan.Field(scan.Field(f.get(fMetadata), event.RetryKey), "from") != nil {
+	if scan.Field(scan.Field(f.get(fMetadata), retries.Key), "from") != nil {
 		resolve = n.lastRemainingCall
 	}
 	for id := range f.leftover("calls") {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -218,7 +219,7 @@ func (l *threadLaw) check(t *rapid.T) {
 			t.Fatal(err)
 		}
 		if at = page.Next; len(page.Records) == 0 {
-			v, err := l.m.Thread(context.Background(), "t", event.ThreadQuery{})
+			v, err := l.m.Thread(context.Background(), "t", reads.ThreadQuery{})
 			if err != nil || v.Cursor != at {
 				t.Fatalf("the stream ends at %v, the view at %v: %v", at, v.Cursor, err)
 			}

@@ -169,7 +169,7 @@ func TestClaimThatHasEndedGetsNoAssignment(t *testing.T) {
 func TestClaimGetsOnlyPicksAfterAChangeOfKeys(t *testing.T) {
 	withAssignments(t, func(t *testing.T, l *leasing) {
 		pending := l.claim(t.Context(), l.follower(), "h", "", 5)
-		l.must(&command.CreateKey{ID: "k", Public: event.PublicKey{1}})
+		l.must(&command.CreateKey{ID: "k", Public: command.PublicKey{1}})
 		l.must(l.asking("a", "t"))
 		if got := l.gets(pending); len(got.Picks) != 1 {
 			t.Errorf("the claim gets %+v", got)

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // appendCmd appends events from a file or a pipe.
@@ -148,8 +149,8 @@ func (a *appender) createRun(ctx context.Context, batch []eventfile.Entry) error
 	id, thread := a.cmd.RunID, event.ThreadID(a.cmd.Thread)
 	// Check the batch here against the grammar, as if it began a new strict run. Such a run has used no id of a message or call
 	// yet, and may start an id again after its end (Reuse).
-	walk := event.NewWalk(event.Progress{}, event.Rules{
-		Strict: true, Reuse: true, Run: id, Thread: cmp.Or(thread, event.ThreadID(id)), Used: func(event.IDHash) bool { return false },
+	walk := grammar.NewWalk(grammar.Progress{}, grammar.Rules{
+		Strict: true, Reuse: true, Run: id, Thread: cmp.Or(thread, event.ThreadID(id)), Used: func(grammar.IDHash) bool { return false },
 	})
 	for i := range batch {
 		if reason := walk.Take(&batch[i].Event.Header); reason != "" {

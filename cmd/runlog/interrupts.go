@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 )
 
 // interruptsCmd is `runlog interrupts`, which lists interrupts and decides on them.
@@ -100,7 +101,7 @@ func printInterrupt(w io.Writer, i *event.ListedInterrupt, follows bool) {
 	field("asked", cli.Clock(i.AskedAt))
 	field("expires", raised.Get("expiresAt").Str)
 	field("message", cmp.Or(raised.Get("message").String(), raised.Get("reason").String()))
-	if event.TermsOf(i.Interrupt.Interrupt).NeedsWrite {
+	if interrupts.TermsOf(i.Interrupt.Interrupt).NeedsWrite {
 		field("needs", "write")
 	}
 	if i.ToolCall != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
@@ -142,10 +143,10 @@ func cutPayload(flag string) (name string, payload json.RawMessage, ok bool) {
 }
 
 // resumeOf returns the decisions on the interrupts of one run, in their order. It cancels those that have expired.
-func resumeOf(choices []choice, interrupts []event.Interrupt) (resume []resumeEntry, err error) {
+func resumeOf(choices []choice, raised []event.Interrupt) (resume []resumeEntry, err error) {
 	chosen := make(map[string]choice)
 	for _, c := range choices {
-		i, err := c.find(interrupts)
+		i, err := c.find(raised)
 		if err == nil {
 			err = c.check(i)
 		}
@@ -158,11 +159,11 @@ func resumeOf(choices []choice, interrupts []event.Interrupt) (resume []resumeEn
 		chosen[i.InterruptID] = c
 	}
 	var lacking []string
-	for _, i := range interrupts {
+	for _, i := range raised {
 		c, isChosen := chosen[i.InterruptID]
 		switch {
 		case isChosen, i.Status == event.InterruptExpired:
-			seen := map[string]any{event.AskedByKey: i.RunID, event.SeenDecisionsKey: len(i.EarlierDecisions)}
+			seen := map[string]any{event.AskedByKey: i.RunID, interrupts.SeenDecisionsKey: len(i.EarlierDecisions)}
 			entry := resumeEntry{i.InterruptID, event.InterruptResolved, c.payload, seen}
 			if c.payload == nil {
 				entry.Status = event.InterruptCancelled
@@ -173,7 +174,7 @@ func resumeOf(choices []choice, interrupts []event.Interrupt) (resume []resumeEn
 		}
 	}
 	if len(lacking) > 0 {
-		return nil, fmt.Errorf("the interrupts of a run are decided together, and these have no decision: %q", lacking)
+		return nil, fmt.Errorf("the raised of a run are decided together, and these have no decision: %q", lacking)
 	}
 	return resume, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // keyCmd has the commands about access keys and tickets. A ticket is a short-lived credential that is made with a key.
@@ -301,7 +302,7 @@ func (c *keyJWKCmd) Run(t *cli.Terminal) error {
 		return cli.UsageError("--access is needed: the file with the key")
 	}
 	// Only one of the two fields is set. If the file has only a credential and no JSON, that is in Ticket, even if it is a key.
-	key, err := event.ParseAccessKey(strings.TrimSpace(access.Key + access.Ticket))
+	key, err := accesskey.Parse(strings.TrimSpace(access.Key + access.Ticket))
 	if err != nil {
 		return fmt.Errorf("the credential in %s %w", cli.OneLine(c.Access), err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // TestNeverOpenByMistake: a missing or invalid folder ends the node with exit code 1. Another node's folder, and
@@ -50,7 +50,7 @@ func TestNeverOpenByMistake(t *testing.T) {
 func TestKeyWithoutServers(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(file, []byte(event.NewAccessKey().Text()), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(accesskey.New().Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, command := range []string{"runs", "doctor"} {

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 )
 
 // toolsCmd prints the tool calls of a run or a thread.
@@ -64,7 +65,7 @@ func (c *toolsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		if err != nil {
 			return err
 		}
-		_, imported = event.ImportOf(run.Metadata)
+		_, imported = imports.SourceOf(run.Metadata)
 	}
 	return printTools(t.Out, h.rows(), imported)
 }

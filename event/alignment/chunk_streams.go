@@ -1,6 +1,9 @@
 package alignment
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
+)
 
 // AG-UI can send a message or a tool call as *_CHUNK events, without START and END. The first chunk has the id, and opens
 // a "chunk stream". Later chunks can omit the id. Most other events of the same agent or subagent close the stream.
@@ -15,7 +18,7 @@ type chunkStream struct {
 	key  string // of its deltas
 }
 
-// chunkTracker records which chunk stream is open for the run's agent and for each subagent, by the rules of [event.Walk]. So
+// chunkTracker records which chunk stream is open for the run's agent and for each subagent, by the rules of [grammar.Walk]. So
 // a chunk without an id can be assigned to its stream. There is one difference to Walk: a CUSTOM event closes nothing here,
 // because a replay can omit it and must still have the same meaning.
 type chunkTracker struct{ open []chunkStream }
@@ -58,7 +61,7 @@ func (l *chunkTracker) chunk(it *item, prefix, id string) {
 	it.key, it.opens = prefix+id, true
 	it.bounds = append(it.bounds, it.key)
 	// Memory stays bounded: at the limit of what a run can have open, the oldest stream is forgotten.
-	if len(l.open) == event.MaxOpenSpans {
+	if len(l.open) == grammar.MaxOpenSpans {
 		l.open = l.open[1:]
 	}
 	l.open = append(l.open, chunkStream{it.typ, it.lane, it.key})

@@ -4,7 +4,7 @@ import (
 	"context"
 	"math"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // In a replay, a host sends a run's events again, and they are compared with the log. CUSTOM and RAW events are "live": either
@@ -25,7 +25,7 @@ const (
 
 // liveEvent is a stored live event that the replay has not sent yet.
 type liveEvent struct {
-	hash event.IDHash
+	hash grammar.IDHash
 	seq  uint64 // how many strict events come before it
 }
 
@@ -73,7 +73,7 @@ func (a *Aligner) bufferLive(it *item) {
 }
 
 // takeLive removes a live event from the buffer, if it is there before the next strict event. Strict events have a seq from 1 on.
-func (s *readAhead) takeLive(hash event.IDHash) bool {
+func (s *readAhead) takeLive(hash grammar.IDHash) bool {
 	for i, l := range s.live {
 		if len(s.strict) > 0 && l.seq >= s.strict[0].seq {
 			return false

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // A replay and the stored log are compared event by event. This file parses an event of either side into an item, which
@@ -114,7 +115,7 @@ func (it *item) rest() event.Event {
 }
 
 // liveHash returns a hash that identifies a CUSTOM or RAW event.
-func (it *item) liveHash() event.IDHash {
+func (it *item) liveHash() grammar.IDHash {
 	dst := append(make([]byte, 0, len(it.event.Raw)+8), byte(it.typ))
 	// compared lists the fields that must be equal for each type. Each of them adds "+" and its value, or "-" if it is absent.
 	for _, f := range compared[it.typ] {
@@ -125,5 +126,5 @@ func (it *item) liveHash() event.IDHash {
 		}
 	}
 	h := sha256.Sum256(dst)
-	return event.IDHash(h[:16])
+	return grammar.IDHash(h[:16])
 }

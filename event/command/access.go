@@ -16,7 +16,7 @@ type CreateKey struct {
 	Name    string
 	Grants  []event.Grant
 	Creator event.KeyID // empty: a root key; if another creator was revoked meanwhile, the command is refused (KeyNotFound)
-	Public  event.PublicKey
+	Public  PublicKey
 	// ExpiresAt is nil if the key does not expire.
 	ExpiresAt *event.Time
 }
@@ -24,7 +24,7 @@ type CreateKey struct {
 // RotateKey replaces the public half of a key.
 type RotateKey struct {
 	ID     event.KeyID
-	Public event.PublicKey
+	Public PublicKey
 	// OldUntil is when the replaced half becomes invalid. 0 means at once, and then all earlier halves do, too.
 	OldUntil event.Time
 }

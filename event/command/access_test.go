@@ -30,16 +30,16 @@ func fixingGrants() []event.Grant {
 func genAccessCommand(t *rapid.T) Command {
 	at := event.Time(rapid.Int64().Draw(t, "time"))
 	return rapid.SampledFrom([]Command{
-		&CreateKey{ID: "k", Name: "n", Grants: someGrants(), Creator: "c", Public: event.PublicKey{1}, ExpiresAt: &at}, &CreateKey{ID: "k", Grants: []event.Grant{}},
-		&CreateKey{ID: "k", Grants: fixingGrants()}, RotateKey{"k", event.PublicKey{2}, at}, RevokeKey{"k"}, ForgetKeys{}, &OwnedSubscribe{Subscribe{ID: "s", Config: subscriptionConfig()}, "k"},
+		&CreateKey{ID: "k", Name: "n", Grants: someGrants(), Creator: "c", Public: PublicKey{1}, ExpiresAt: &at}, &CreateKey{ID: "k", Grants: []event.Grant{}},
+		&CreateKey{ID: "k", Grants: fixingGrants()}, RotateKey{"k", PublicKey{2}, at}, RevokeKey{"k"}, ForgetKeys{}, &OwnedSubscribe{Subscribe{ID: "s", Config: subscriptionConfig()}, "k"},
 	}).Draw(t, "access command")
 }
 
 func goldenAccessCommands() map[string]Command {
 	return map[string]Command{
-		"create_key":        &CreateKey{ID: "0123456789abcdef", Name: "acme-backend", Grants: someGrants(), Creator: "fedcba9876543210", Public: event.PublicKey{1, 2}, ExpiresAt: ptr(event.Time(1_700_000_000_000))},
-		"create_fixing_key": &CreateKey{ID: "0123456789abcdef", Grants: fixingGrants(), Public: event.PublicKey{1, 2}},
-		"rotate_key":        RotateKey{"0123456789abcdef", event.PublicKey{3}, 1_700_000_000_000},
+		"create_key":        &CreateKey{ID: "0123456789abcdef", Name: "acme-backend", Grants: someGrants(), Creator: "fedcba9876543210", Public: PublicKey{1, 2}, ExpiresAt: ptr(event.Time(1_700_000_000_000))},
+		"create_fixing_key": &CreateKey{ID: "0123456789abcdef", Grants: fixingGrants(), Public: PublicKey{1, 2}},
+		"rotate_key":        RotateKey{"0123456789abcdef", PublicKey{3}, 1_700_000_000_000},
 		"revoke_key":        RevokeKey{"0123456789abcdef"},
 		"forget_keys":       ForgetKeys{},
 		"owned_subscribe":   &OwnedSubscribe{Subscribe{ID: "s1", Config: subscriptionConfig(), Base: "https://h", Keys: SigningKeys{Seed: [32]byte{1}}, Key: event.IdempotencyKey{3}}, "0123456789abcdef"},

@@ -15,6 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/retries"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -91,7 +93,7 @@ func genLeaseCommand(t *rapid.T, run event.RunID) Command {
 		CreateRun{Run: run, Thread: "t", RetainMs: ptr(int64(n))},
 		CreateRun{Run: run, Thread: "t", Agent: "a", Interrupt: true, StartAt: event.Time(n), Limit: event.Limit{Key: "k", Max: 2}}, AcquireLease{Run: run, Holder: "h", Agent: "a"},
 		&ClaimRuns{Holder: "h", Picks: []Pick{{run, e, 3}}}, StartRun{run}, &ClaimNewRuns{Holder: "h", Runs: []NewRun{{run, 3}}},
-		&ReleaseToWait{run, e, event.Time(n), true, []event.CallID{{1}, {2}}}, SetSlot{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
+		&ReleaseToWait{run, e, event.Time(n), true, []childrun.CallID{{1}, {2}}}, SetSlot{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
 		CreateRun{Run: run, Thread: "t", Parent: "p", Retry: true}, CreateRun{Run: run, Thread: "t", Holder: "h", KnowsRetries: true, Sender: &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}},
 		AcquireLease{Run: run, Holder: "h", KnowsRetries: true}, PatchThread{"t", []byte(`{}`)},
 		SetAgent{"a", event.AgentPatch{Paused: ptr(false)}}, SetAgent{"", event.AgentPatch{Concurrency: ptr(3), KeepWaiting: ptr(true)}}, PauseAgents{true},
@@ -223,7 +225,7 @@ func TestEntryGolden(t *testing.T) {
 		"acquire_named_lease":    AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, Key: event.IdempotencyKey{9}, Agent: "a"},
 		"claim_runs":             &ClaimRuns{"h", "a", 1500, 60_000, 5, event.IdempotencyKey{9}, []Pick{{"r1", 0, 0}, {"r2", 3, 4}}},
 		"start_run":              StartRun{"r1"},
-		"release_to_wait":        &ReleaseToWait{"r1", 2, 1_800_000_000_000, true, []event.CallID{event.CallOf("k")}},
+		"release_to_wait":        &ReleaseToWait{"r1", 2, 1_800_000_000_000, true, []childrun.CallID{childrun.CallOf("k")}},
 		"set_place":              SetSlot{"r1", 2, true},
 		"create_signed_run":      CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, Sender: &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}},
 		"signed_append":          &Append{event.Batch{Run: "r1", Events: []event.Event{}, Sender: &event.Sender{Creator: event.Creator{Key: "k"}}}},
@@ -313,7 +315,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&event.Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &event.TooLarge{What: "w", Limit: 1}, &event.OffsetOutOfRange{Offset: 9, Tail: 3},
 		&event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "r"}, &event.InterruptOutdated{InterruptID: "i", AskedBy: "r"}, &event.KeyNotFound{},
 		&event.NotReady{Wait: &event.Wait{For: event.WaitTime, Until: 5}, Agent: "a"}, &event.QueueFull{Limit: 100},
-		&event.NotRetryable{Reason: event.RetryLaterStep, Step: "refund#1", ChildRunID: "child", Again: &event.StepNames{Names: []string{"model#1"}, Omitted: 2}, Limit: event.MaxPassedRuns}, &event.ThreadNotFound{}, &event.PreconditionFailed{}, &event.ScheduleNotFound{}, &event.DecisionForbidden{InterruptID: "i", Member: "agent", Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: "t"}},
+		&event.NotRetryable{Reason: event.RetryLaterStep, Step: "refund#1", ChildRunID: "child", Again: &event.StepNames{Names: []string{"model#1"}, Omitted: 2}, Limit: retries.MaxPassedRuns}, &event.ThreadNotFound{}, &event.PreconditionFailed{}, &event.ScheduleNotFound{}, &event.DecisionForbidden{InterruptID: "i", Member: "agent", Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: "t"}},
 	}
 	full = append(full, fullStreamRefusals()...)
 	full = append(full, fullSubscriptionRefusals()...)

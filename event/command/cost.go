@@ -132,12 +132,12 @@ func wakingCost(_ int, decode func() Command) int {
 
 // keyCost is the additional cost of a change to a key, which writes the whole key.
 func keyCost(int, func() Command) int {
-	return event.MaxKeyName + event.MaxGrants*maxGrantBytes + event.MaxKeyHalves*64
+	return MaxKeyName + event.MaxGrants*maxGrantBytes + MaxKeyHalves*64
 }
 
 // revokingCost is the additional cost of removing keys: it can remove all keys of a creator, and the subscriptions of a tenant.
 func revokingCost(int, func() Command) int {
-	return event.MaxKeys*128 + MaxSubscriptions*(event.MaxIDBytes+128)
+	return MaxKeys*128 + MaxSubscriptions*(event.MaxIDBytes+128)
 }
 
 // archiveCost is the additional cost of a command of the archive. It writes the archive's state, and a few keys for each

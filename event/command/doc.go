@@ -21,7 +21,7 @@
 //	interrupt_  the cancel of interrupts
 //	job_        the scheduler: claims, slots, waits, timeouts, schedules, crash loops
 //	stream      Durable Streams and subscriptions
-//	access      access keys and grants
+//	access      access keys as the cluster stores them, and grants
 //	archive     packs, and the setting of the archive
 //	cluster_    members and the clock
 //

@@ -98,7 +98,7 @@ func (d *Dispatch) QueuedOrSkipped() bool {
 	return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped)
 }
 
-// Passed reports whether the forced retry of an earlier run has bypassed this one: see [event.RetryNote.Passed]. Then the messages
+// Passed reports whether the forced retry of an earlier run has bypassed this one: see [retries.Note.Passed]. Then the messages
 // of this run are not on the retry's branch.
 func (d *Dispatch) Passed() bool { return d != nil && d.Turn == TurnPassed }
 

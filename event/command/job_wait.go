@@ -1,6 +1,9 @@
 package command
 
-import "github.com/runlog/runlog/event"
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+)
 
 // A run can wait for three things: a time (sleep), a message (inbox), or its children (calls). It can give up its host or
 // its concurrency slot meanwhile. This file has the commands for that.
@@ -37,7 +40,7 @@ type ReleaseToWait struct {
 	Epoch   event.Epoch
 	Until   event.Time
 	Message bool
-	Calls   []event.CallID
+	Calls   []childrun.CallID
 }
 
 // SetSlot gives up the concurrency slot that a run with a host has in its [event.Limit]. If Yield is false, it takes the

@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/encoding"
 )
 
@@ -25,8 +26,8 @@ func (c *ReleaseToWait) encode(dst []byte) []byte {
 func decodeReleaseToWait(w *wireDecoder) Command {
 	c := &ReleaseToWait{Run: event.RunID(w.Text()), Epoch: event.Epoch(w.Uvarint()), Until: event.Time(w.Varint()), Message: w.Flag()}
 	// Count reads the number of calls. It gets the size of one call, to reject a number that the remaining bytes cannot hold.
-	for range w.Count(uint64(len(event.CallID{}))) {
-		var id event.CallID
+	for range w.Count(uint64(len(childrun.CallID{}))) {
+		var id childrun.CallID
 		copy(id[:], w.Take(uint64(len(id))))
 		c.Calls = append(c.Calls, id)
 	}

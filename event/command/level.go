@@ -56,7 +56,7 @@ const (
 	// It adds no kind.
 	LevelSnapshotOrder event.Level = 16
 	// LevelCancelCauses is about steps that were cancelled because of a failure. When a new retry undoes that failure, it also
-	// undoes these cancels: see [event.RetryNote.ByCancel].
+	// undoes these cancels: see [retries.Note.ByCancel].
 	LevelCancelCauses = LevelSnapshotOrder
 	// LevelCallAgent keeps a credential without write from giving a child's call to another agent, by cancelling the
 	// interrupts of both in one run. It adds no kind.

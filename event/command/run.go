@@ -45,7 +45,7 @@ type CreateRun struct {
 	SentAt event.Time
 	// Limit is a concurrency limit: the run waits while too many others have a host. If Limit has no key, it limits nothing.
 	Limit event.Limit
-	// Caller is the run whose host creates this one as its child, with CallerEpoch. The ids must be those of [event.CallID.Thread].
+	// Caller is the run whose host creates this one as its child, with CallerEpoch. The ids must be those of [childrun.CallID.Thread].
 	Caller      event.RunID
 	CallerEpoch event.Epoch
 	// Retry makes the run continue Parent, which must have failed. The run then gets the settings and the metadata of Parent.

@@ -97,3 +97,12 @@ func Field(object []byte, name string) (value []byte) {
 	}
 	return value
 }
+
+// TextField returns the text of an object's field, or "" if it is no string.
+func TextField(object []byte, name string) string {
+	value := Field(object, name)
+	if !IsString(value) {
+		return ""
+	}
+	return string(Text(value[1 : len(value)-1]))
+}

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -51,8 +52,8 @@ func RunOf(thread event.ThreadID, d *command.Dispatch, lease event.LeaseState) R
 // Callers yields the threads from which the run descends, the nearest first.
 func (r Run) Callers() iter.Seq[event.ThreadID] {
 	return func(yield func(event.ThreadID) bool) {
-		for thread := r.Thread; r.Child && event.IsCallThread(thread); {
-			if thread = event.CallerThread(thread); !yield(thread) {
+		for thread := r.Thread; r.Child && childrun.IsCallThread(thread); {
+			if thread = childrun.CallerThread(thread); !yield(thread) {
 				return
 			}
 		}

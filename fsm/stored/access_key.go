@@ -50,7 +50,7 @@ func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, i
 //   - epoch: uvarint, 0: none
 //   - with bit 7, the fixed values: agent flag, str; onBusy str; limit flag, key str, max uvarint; metadata bytes
 //   - with bit 6, the fixed priority: str
-func EncodeAccessKey(k *event.Key) []byte {
+func EncodeAccessKey(k *command.Key) []byte {
 	var e Encoder
 	// A key is stored in the oldest version that can hold its grants.
 	switch command.LevelOfGrants(k.Grants) {
@@ -74,19 +74,19 @@ func EncodeAccessKey(k *event.Key) []byte {
 	return e.B
 }
 
-func decodeAccessKey(id event.KeyID, b []byte) (*event.Key, error) {
+func decodeAccessKey(id event.KeyID, b []byte) (*command.Key, error) {
 	d := Decoder{encoding.Read(b)}
 	if v := d.Byte(); v < accessKeyVersion || v > accessKeyVersionJobs {
 		return nil, unknownVersion("an access key", v, accessKeyVersionJobs)
 	}
-	k := &event.Key{ID: id, Name: d.Text()}
+	k := &command.Key{ID: id, Name: d.Text()}
 	var err error
 	if k.Grants, err = command.DecodeGrants(d.Bytes()); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	k.Creator, k.CreatedAt, k.ExpiresAt = event.KeyID(d.Text()), event.Time(d.Varint()), (*event.Time)(d.optionalVarint())
 	// Count takes the least size of an element: 32 bytes of key, and a varint.
-	k.Halves = make([]event.KeyHalf, d.Count(33))
+	k.Halves = make([]command.KeyHalf, d.Count(33))
 	for i := range k.Halves {
 		copy(k.Halves[i].Public[:], d.Take(32))
 		k.Halves[i].Until = event.Time(d.Varint())

@@ -15,6 +15,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file writes and checks backups. A backup is an export, which is the whole replicated state, between a header that says
@@ -55,7 +56,7 @@ type BackupInfo struct {
 	// Digest is the checksum in the trailer, which identifies the backup. It is not part of the header.
 	Digest uint64 `json:"-"`
 	// Keys are the access keys in the state. They are not part of the header, and only a restore sets them.
-	Keys []*event.Key `json:"-"`
+	Keys []*command.Key `json:"-"`
 	// ArchivedRuns is the number of runs whose events are not in the backup, but in the archive. Only a restore sets it.
 	ArchivedRuns uint64 `json:"-"`
 	// OpenRuns is the number of runs that have not ended, and Paused is [command.Agents.Paused]. Only a restore sets them.

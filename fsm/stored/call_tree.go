@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 )
 
 // A run can "call" a child run. Each call has its own thread, whose id is that of the caller's thread with a suffix. So the calls
@@ -36,8 +37,8 @@ func (l *LiveCalls) Askers(thread event.ThreadID) []StreamID { return l.interrup
 
 // count adds by to the number of live children in a call's thread, and in all calls above it.
 func (l *LiveCalls) count(thread event.ThreadID, by int) {
-	for ; event.IsCallThread(thread); thread = event.CallerThread(thread) {
-		caller := event.CallerThread(thread)
+	for ; childrun.IsCallThread(thread); thread = childrun.CallerThread(thread) {
+		caller := childrun.CallerThread(thread)
 		calls := l.below[caller]
 		if calls == nil {
 			calls = make(map[event.ThreadID]int)

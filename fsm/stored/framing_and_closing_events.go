@@ -3,6 +3,7 @@ package stored
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // This file has the framing of a run's events, and chooses the closing events with which the cluster ends a run when no host does.
@@ -34,17 +35,17 @@ func (f *framing) decode(d *Decoder) {
 func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, event.Status) {
 	p := r.Progress()
 	if r.Dispatch.TimedOut() {
-		return event.TimeoutClosers(&p, r.ID, r.Thread), event.StatusFailed
+		return grammar.TimeoutClosers(&p, r.ID, r.Thread), event.StatusFailed
 	}
 	// Hosts have given the run back, because their code does not fit its step records.
 	if d := r.Dispatch; d != nil && d.GivenBack.Failed {
-		return event.DivergedClosers(&p, r.ID, r.Thread, d.GivenBack.Message), event.StatusFailed
+		return grammar.DivergedClosers(&p, r.ID, r.Thread, d.GivenBack.Message), event.StatusFailed
 	}
 	// No host has ever got the run: it never had a lease, and has only its RUN_STARTED.
 	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= command.LevelJobs {
-		return event.UnhostedClosers(&p, r.ID, r.Thread), wanted
+		return grammar.UnhostedClosers(&p, r.ID, r.Thread), wanted
 	}
-	closers := event.Closers(&p, r.ID, r.Thread, wanted)
+	closers := grammar.Closers(&p, r.ID, r.Thread, wanted)
 	// The only remaining reason for a failure is that too many hosts have died with the run. Newer levels have a better message.
 	if wanted == event.StatusFailed && level >= command.LevelIdleRuns {
 		closers[len(closers)-1].Raw = []byte(tooManyTakeovers)

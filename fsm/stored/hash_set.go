@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// Hash is the beginning of a SHA-256: a [Fingerprint] or an [event.IDHash].
+// Hash is the beginning of a SHA-256: a [Fingerprint] or an [grammar.IDHash].
 type Hash interface{ ~[16]byte }
 
 // HashSet is a set of hashes, which takes less memory than a map: about 21 bytes for each hash. The zero value is an empty

@@ -28,7 +28,7 @@ type Resident struct {
 	Roster      *command.Roster // the cluster's members and its level
 	Agents      *command.Agents // the settings of agents, such as pauses
 	Archive     *Archive
-	AccessKeys  map[event.KeyID]*event.Key
+	AccessKeys  map[event.KeyID]*command.Key
 }
 
 // LoadResident reads the resident part and verifies it against the counts stored with it. Call it once for a store.
@@ -47,7 +47,7 @@ func (s *Store) LoadResident() (Resident, error) {
 // loadWithoutNames is LoadResident without the [NameIndex], which can need a temporary file. So it writes no file.
 func (s *Store) loadWithoutNames() (Resident, error) {
 	res := Resident{OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
-		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(command.Roster), Agents: new(command.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
+		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(command.Roster), Agents: new(command.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*command.Key)}
 	err := s.View(func(txn *badger.Txn) error {
 		// This also checks that no recent flush is missing.
 		if err := s.loadFlushes(txn); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -287,7 +288,7 @@ func (p *integrityChecker) counts(mt *Meta) error {
 }
 
 // ProveUsed compares a run's used ids with the count and the sum in its head.
-func ProveUsed(r *Run, ids *HashSet[event.IDHash]) error {
+func ProveUsed(r *Run, ids *HashSet[grammar.IDHash]) error {
 	var sum Fingerprint
 	for h := range ids.All() {
 		sum.Xor(Fingerprint(h))

@@ -3,8 +3,8 @@ package stored
 import (
 	"fmt"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -94,7 +94,7 @@ func (p *integrityChecker) archiveCounts() error {
 // used checks the ids, such as those of messages and tool calls, that a run has used. An ended run needs none of them. It loses them
 // when it is archived, and a backup with its events does not bring them back. So an ended run may have none at all.
 func (p *integrityChecker) used(r *Run) error {
-	var used HashSet[event.IDHash]
+	var used HashSet[grammar.IDHash]
 	if err := ScanUsed(p.txn, r.SID, &used); err != nil || r.Ended() && used.Len() == 0 {
 		return err
 	}

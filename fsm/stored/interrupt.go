@@ -6,6 +6,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -18,10 +19,10 @@ type Interrupt struct {
 	// The interrupted run, which has "asked".
 	Asked   event.RunID
 	AskedBy StreamID
-	AskedAt event.Offset // of its RUN_FINISHED
-	Index   uint64       // in that event's list of interrupts
-	Terms   event.Terms  // until when, by whom and how it can be resumed
-	Call    string       // the id of the tool call to decide on, if any. Stored from command.LevelConversations on
+	AskedAt event.Offset     // of its RUN_FINISHED
+	Index   uint64           // in that event's list of interrupts
+	Terms   interrupts.Terms // until when, by whom and how it can be resumed
+	Call    string           // the id of the tool call to decide on, if any. Stored from command.LevelConversations on
 
 	// The run that has brought the decision, the "answer". These fields apply only to an interrupt that is not pending.
 	Answerer event.RunID

@@ -3,6 +3,7 @@ package stored
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/event/interrupts"
 )
 
 // Each version of a stored [Interrupt] adds fields, and is written from some level on. Stays says that the interrupt does
@@ -71,7 +72,7 @@ func (i *Interrupt) oldestVersion() byte {
 		return interruptVersionApproval
 	case i.Stays:
 		return interruptVersionStays
-	case i.Terms != event.Terms{}:
+	case i.Terms != interrupts.Terms{}:
 		return interruptVersionTerms
 	}
 	return interruptVersion
@@ -83,12 +84,12 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	switch v := d.Byte(); v {
 	case interruptVersion:
 	case interruptVersionTerms, interruptVersionStays:
-		i.Terms, i.Stays = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}, v == interruptVersionStays
+		i.Terms, i.Stays = interrupts.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}, v == interruptVersionStays
 	case interruptVersionApproval:
-		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag(), ExpectsApproval: true}
+		i.Terms = interrupts.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag(), ExpectsApproval: true}
 		i.Stays = d.Flag()
 	case interruptVersionCall:
-		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}
+		i.Terms = interrupts.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}
 		i.Stays, i.Terms.ExpectsApproval = d.Flag(), d.Flag()
 		i.Call, i.Pinned = d.Text(), d.Flag()
 		copy(i.ApprovedBy[:], d.Take(16))

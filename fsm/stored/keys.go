@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // The first byte of every key in Badger says its kind. Persisted: the values must stay stable.
@@ -154,7 +155,7 @@ func spanKey(s StreamID, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(LogKey(KeySpan, s), seq)
 }
 
-func hashKey(kind byte, s StreamID, h event.IDHash) []byte {
+func hashKey(kind byte, s StreamID, h grammar.IDHash) []byte {
 	return append(LogKey(kind, s), h[:]...)
 }
 

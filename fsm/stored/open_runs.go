@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/event/slots"
 )
 
@@ -343,7 +344,7 @@ func (a ActiveAt) String() string {
 func ParseActiveAt(text string) (a ActiveAt, err error) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != 24 { // 8 bytes of the time, and 16 of the thread's fingerprint
-		return a, event.ErrBadCursor
+		return a, reads.ErrBadCursor
 	}
 	a.Time = event.Time(binary.BigEndian.Uint64(b))
 	copy(a.Thread[:], b[8:])

@@ -3,6 +3,7 @@ package stored
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // Overlay holds the changes that Apply has made since the previous cut. A cut freezes the active overlay, so that a flush can
@@ -16,11 +17,11 @@ type Overlay struct {
 	Meta Meta
 
 	// Runs.
-	Names      map[event.RunID]NameEntry   // which run an id stands for; zero: the id is free again
-	Runs       map[StreamID]*Run           // the new state of each changed run; nil: deleted
-	spans      map[spanID]*event.Span      // messages, tool calls and the like that have begun; nil: closed
-	Used       map[StreamID][]event.IDHash // the ids that a run's new events have used
-	relabelled map[StreamID]labelSource    // for runs with changed metadata: what the index of labels in Badger has
+	Names      map[event.RunID]NameEntry     // which run an id stands for; zero: the id is free again
+	Runs       map[StreamID]*Run             // the new state of each changed run; nil: deleted
+	spans      map[spanID]*grammar.Span      // messages, tool calls and the like that have begun; nil: closed
+	Used       map[StreamID][]grammar.IDHash // the ids that a run's new events have used
+	relabelled map[StreamID]labelSource      // for runs with changed metadata: what the index of labels in Badger has
 	threadOverlay
 	nameChanges map[string]int // by key of a run id or a thread: +1 if the [NameIndex] gets it after the flush, -1 if it loses it
 
@@ -80,8 +81,8 @@ func NewOverlay() *Overlay {
 		Changed:    make(map[StreamID]change),
 		Chunks:     make(map[StreamID]*Chunk),
 		frames:     make(map[*Chunk][][]byte),
-		spans:      make(map[spanID]*event.Span),
-		Used:       make(map[StreamID][]event.IDHash),
+		spans:      make(map[spanID]*grammar.Span),
+		Used:       make(map[StreamID][]grammar.IDHash),
 		Producers:  make(map[StreamID]map[event.ProducerID]*Producer),
 		Doomed:     make(map[StreamID]deletedRun),
 		relabelled: make(map[StreamID]labelSource),

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // The methods with which Apply records the changes of a run in the [Overlay]. Each also adds a rough number of bytes to the
@@ -66,7 +67,7 @@ type spanID struct {
 }
 
 // SetSpan records a span: a message, a tool call or the like that has begun. nil says that it has ended.
-func (o *Overlay) SetSpan(s StreamID, seq uint64, span *event.Span) {
+func (o *Overlay) SetSpan(s StreamID, seq uint64, span *grammar.Span) {
 	id := spanID{s, seq}
 	if _, ok := o.spans[id]; !ok {
 		size := 64
@@ -79,7 +80,7 @@ func (o *Overlay) SetSpan(s StreamID, seq uint64, span *event.Span) {
 }
 
 // AddUsed records an id that a run has used.
-func (o *Overlay) AddUsed(s StreamID, h event.IDHash) {
+func (o *Overlay) AddUsed(s StreamID, h grammar.IDHash) {
 	o.Grow(40)
 	o.Used[s] = append(o.Used[s], h)
 }

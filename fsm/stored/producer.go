@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // A producer is a writer that numbers its appends, so that a retry is written only once. For that, each log (a run or a stream)
@@ -133,7 +134,7 @@ func decodeProducer(b []byte) (*Producer, error) {
 }
 
 // producerHash names a producer in keys.
-func producerHash(id event.ProducerID) event.IDHash { return event.IDHash(FingerprintOf(id)) }
+func producerHash(id event.ProducerID) grammar.IDHash { return grammar.IDHash(FingerprintOf(id)) }
 
 // Admit decides whether a log with these producers can have one more. If the log is at its limit, Admit returns the producer
 // to forget: the one that has been idle longest, and at least for [ProducerRetention]. It reports false if there is none.

@@ -4,6 +4,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -66,7 +67,7 @@ func wasRootThread(txn *badger.Txn, id event.ThreadID, t *ThreadChange) (bool, e
 	if t.Was == 0 { // Was is the thread's former time of activity. 0: it had no runs
 		return false, nil
 	}
-	if !event.IsCallThread(id) {
+	if !childrun.IsCallThread(id) {
 		return true, nil
 	}
 	// A child's thread is usually not in the index, so check. Deleting an entry that does not exist would leave a delete marker in
@@ -92,7 +93,7 @@ func ChildThreads(o *Overlay) map[event.ThreadID]bool {
 
 // isStoredChild reports whether the newest run of a thread in Badger has a caller.
 func isStoredChild(txn *badger.Txn, t *ThreadHead) (bool, error) {
-	if !event.IsCallThread(t.ID) {
+	if !childrun.IsCallThread(t.ID) {
 		return false, nil // the id does not have the form of a child's thread
 	}
 	// A Place is a position in a thread. The last one names the newest run, unless that run is deleted (Gone).

@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // This file has the head of a run: its stored state without its records. It also has the run's open spans, and its view for readers.
@@ -75,10 +76,10 @@ type Head struct {
 	// changed in place.
 	Origin *Origin
 
-	// Independent says that the run begins an independent job: see [event.IndependentKey]. Only a tagged head has it.
+	// Independent says that the run begins an independent job: see [interrupts.IndependentKey]. Only a tagged head has it.
 	Independent bool
 	// Needs is how many runs of the thread lie between this one and the oldest that it needs, including that one: see
-	// [event.NeededRun]. Only a tagged head has it.
+	// neededRun in the rules. Only a tagged head has it.
 	Needs uint64
 	// Recorded has the times of a run that has happened before it was written to the log. Only a tagged head has it.
 	Recorded event.RecordedTimes
@@ -113,7 +114,7 @@ func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDe
 // Run is a run's head with its open spans and its metadata. These two are never changed in place, so copies may share them.
 type Run struct {
 	Head
-	Open     []event.Span
+	Open     []grammar.Span
 	Metadata []byte
 }
 
@@ -138,8 +139,8 @@ func (r *Run) grammar() event.Grammar {
 }
 
 // Progress returns the state of the run's grammar.
-func (r *Run) Progress() event.Progress {
-	return event.Progress{Started: r.Started, End: r.Status, Spans: r.Open, LastSeq: r.LastSeq}
+func (r *Run) Progress() grammar.Progress {
+	return grammar.Progress{Started: r.Started, End: r.Status, Spans: r.Open, LastSeq: r.LastSeq}
 }
 
 // View returns the run as readers see it, without the fields that come from its terminal event.
@@ -178,7 +179,7 @@ func (r *Run) View() *event.Run {
 //
 // Layout: kind u8 (1 text, 2 reasoning message, 3 reasoning, 4 tool call, 5 step, 6 subagent); chunked flag; ended flag;
 // has its result flag (Answered); number uvarint; id str; subagent str (Lane).
-func encodeSpan(s *event.Span) []byte {
+func encodeSpan(s *grammar.Span) []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 16+len(s.ID)+len(s.Lane))}}
 	e.Byte(byte(s.Kind))
 	e.Flag(s.Chunked)
@@ -190,9 +191,9 @@ func encodeSpan(s *event.Span) []byte {
 	return e.B
 }
 
-func decodeSpan(b []byte) (event.Span, error) {
+func decodeSpan(b []byte) (grammar.Span, error) {
 	d := Decoder{encoding.Read(b)}
-	s := event.Span{Kind: event.SpanKind(d.Byte()), Chunked: d.Flag(), Ended: d.Flag(), HasResult: d.Flag(), Seq: d.Uvarint(), ID: d.Text(), Lane: d.Text()}
+	s := grammar.Span{Kind: grammar.SpanKind(d.Byte()), Chunked: d.Flag(), Ended: d.Flag(), HasResult: d.Flag(), Seq: d.Uvarint(), ID: d.Text(), Lane: d.Text()}
 	return s, d.done("span")
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // This file has the tagged form of a run's head: the byte [headVersionTagged], and the fields of an [encoding.Tagged]. A new field
@@ -81,7 +82,7 @@ func (h *Head) logFields(t *encoding.Tagged) {
 	enumField(t, 7, Statuses, &h.Status)
 	t.Flag(8, &h.Started)
 	encoding.Uint(t, 9, &h.LastSeq)
-	listField(t, 10, &h.OpenSeqs, event.MaxOpenSpans, binary.AppendUvarint, (*encoding.Reader).Uvarint)
+	listField(t, 10, &h.OpenSeqs, grammar.MaxOpenSpans, binary.AppendUvarint, (*encoding.Reader).Uvarint)
 	encoding.Uint(t, 11, &h.Tail)
 	encoding.Uint(t, 12, &h.Chain)
 	encoding.Uint(t, 13, &h.Bytes)

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -91,14 +92,14 @@ func GetSpans(txn *badger.Txn, r *Run) error {
 }
 
 // ScanUsed adds the ids that a run has used.
-func ScanUsed(txn *badger.Txn, s StreamID, ids *HashSet[event.IDHash]) error {
+func ScanUsed(txn *badger.Txn, s StreamID, ids *HashSet[grammar.IDHash]) error {
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = LogKey(KeyUsed, s), false
 	it := txn.NewIterator(opt)
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		// The hash follows the key's kind (1 byte) and the stream id (16 bytes).
-		ids.Add(event.IDHash(it.Item().Key()[17:]))
+		ids.Add(grammar.IDHash(it.Item().Key()[17:]))
 	}
 	return nil
 }

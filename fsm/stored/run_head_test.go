@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 func TestHeadRoundTrip(t *testing.T) {
@@ -61,8 +62,8 @@ func TestHeadRoundTrip(t *testing.T) {
 
 func TestSpanRoundTrip(t *testing.T) {
 	t.Parallel()
-	roundTrip(t, func(t *rapid.T) *event.Span {
-		s := draw[event.Span](t, "span")
+	roundTrip(t, func(t *rapid.T) *grammar.Span {
+		s := draw[grammar.Span](t, "span")
 		return &s
 	}, encodeSpan, pointed(decodeSpan))
 }

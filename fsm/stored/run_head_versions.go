@@ -3,6 +3,7 @@ package stored
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // This file has the forms of a head from before [command.LevelSafeDefaults]. They are still written for the runs of that time,
@@ -177,7 +178,7 @@ func decodeVersionedHead(d *Decoder, v byte) (Head, error) {
 	h.Status = readEnum(d, Statuses)
 	h.Started = d.Flag()
 	h.LastSeq = d.Uvarint()
-	if n := d.Uvarint(); n <= event.MaxOpenSpans {
+	if n := d.Uvarint(); n <= grammar.MaxOpenSpans {
 		last := uint64(0)
 		for range n {
 			last += d.Uvarint()

@@ -34,7 +34,7 @@ type ThreadHead struct {
 	// let Apply find out whether that check is outdated: see [event.Review]. Approvals counts the decisions that have let a tool
 	// run, and CallLists the events that list whole calls, such as a snapshot. They only grow while the thread has interrupts.
 	Approvals uint64
-	CallLists uint64 // see [event.ListsCalls]
+	CallLists uint64 // see [interrupts.ListsCalls]
 
 	// Dependent is the ordinal of the newest run that needs an earlier one, or 0: see [Head.Needs].
 	Dependent event.Ordinal

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -51,8 +52,8 @@ type Node struct {
 
 // Keys are the access keys in a node's state. fsm.Machine implements it. Returned keys are never changed.
 type Keys interface {
-	AccessKey(id event.KeyID) *event.Key // nil: there is none
-	AccessKeys() []*event.Key            // in order of their ids
+	AccessKey(id event.KeyID) *command.Key // nil: there is none
+	AccessKeys() []*command.Key            // in order of their ids
 }
 
 // Source has the keys of an open node, and knows how old they can be.
@@ -140,7 +141,7 @@ func Expired(keys Keys, id event.KeyID, now time.Time) bool {
 }
 
 // Key returns a key in this node's state, or nil.
-func (k *Checker) Key(id event.KeyID) *event.Key { return k.key(id) }
+func (k *Checker) Key(id event.KeyID) *command.Key { return k.key(id) }
 
 // maxStreams is how many live responses and long polls one ticket, a short-lived credential, can have open on a node.
 const maxStreams = 32

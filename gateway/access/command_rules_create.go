@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -36,7 +37,7 @@ func checkCreateChild(ctx context.Context, c *Caller, cmd *command.CreateRun) er
 	if err := checkWriteAtEpoch(ctx, c, cmd.Caller, &cmd.CallerEpoch); err != nil {
 		return err
 	}
-	if err := c.Thread(event.MayWrite, event.CallerThread(cmd.Thread)); err != nil {
+	if err := c.Thread(event.MayWrite, childrun.CallerThread(cmd.Thread)); err != nil {
 		return err
 	}
 	if cmd.Append != nil {

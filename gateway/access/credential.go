@@ -15,6 +15,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
 )
 
 // This file verifies credentials, computes what they allow, and signs tickets. An access key is an Ed25519 private key,
@@ -40,7 +42,7 @@ const (
 type credential struct {
 	id     [sha256.Size]byte // of the text
 	key    event.KeyID
-	public event.PublicKey // the public half of the key, or of the key that signed the ticket
+	public command.PublicKey // the public half of the key, or of the key that signed the ticket
 
 	ticket        permission // nil: the credential is the key itself
 	subject       string
@@ -69,14 +71,14 @@ func (k *Checker) read(text string) (*credential, error) {
 	// extractCredential uses this placeholder for a malformed credential, such as one with another scheme than Bearer.
 	case text == wrongForm:
 		return nil, errForm
-	case event.IsAccessKey(text):
+	case accesskey.HasPrefix(text):
 		return k.readKey(text)
 	}
 	return k.readTicket(text)
 }
 
 func (k *Checker) readKey(text string) (*credential, error) {
-	key, err := event.ParseAccessKey(text)
+	key, err := accesskey.Parse(text)
 	if err != nil {
 		return nil, errInvalid
 	}
@@ -97,7 +99,7 @@ func (k *Checker) readTicket(text string) (*credential, error) {
 	find := func(t *jwt.Token) (any, error) {
 		id, _ := t.Header["kid"].(string)
 		// The header crit lists extensions of JWT that a reader must understand. runlog knows none.
-		if _, critical := t.Header["crit"]; critical || !event.CheckKeyID(id) {
+		if _, critical := t.Header["crit"]; critical || !accesskey.CheckID(id) {
 			return nil, errInvalid
 		}
 		cred.key = event.KeyID(id)
@@ -156,31 +158,31 @@ func (c *credential) fill(content *claims) error {
 
 // publicKeys returns the public halves of a key. It includes those that a rotation has replaced, so that an expired
 // credential can be told from a wrong one.
-func (k *Checker) publicKeys(id event.KeyID) []event.PublicKey {
+func (k *Checker) publicKeys(id event.KeyID) []command.PublicKey {
 	if root, ok := k.root(id); ok {
-		return []event.PublicKey{root}
+		return []command.PublicKey{root}
 	}
 	key := k.key(id)
 	if key == nil {
 		return nil
 	}
-	publicKeys := make([]event.PublicKey, len(key.Halves))
+	publicKeys := make([]command.PublicKey, len(key.Halves))
 	for i, h := range key.Halves {
 		publicKeys[i] = h.Public
 	}
 	return publicKeys
 }
 
-func (k *Checker) root(id event.KeyID) (event.PublicKey, bool) {
+func (k *Checker) root(id event.KeyID) (command.PublicKey, bool) {
 	public, ok := k.cfg.Roots.RootKey(string(id))
 	if !ok || len(public) != ed25519.PublicKeySize {
-		return event.PublicKey{}, false
+		return command.PublicKey{}, false
 	}
-	return event.PublicKey(public), true
+	return command.PublicKey(public), true
 }
 
 // key returns a key in this node's state, or nil.
-func (k *Checker) key(id event.KeyID) *event.Key {
+func (k *Checker) key(id event.KeyID) *command.Key {
 	if node := k.node.Load(); node != nil {
 		return node.Keys.AccessKey(id)
 	}
@@ -189,7 +191,7 @@ func (k *Checker) key(id event.KeyID) *event.Key {
 
 // allowance is what a credential allows as long as its keys do not change.
 type allowance struct {
-	key, creator *event.Key   // in the node's state. nil: a root key has no creator and is not in the state
+	key, creator *command.Key // in the node's state. nil: a root key has no creator and is not in the state
 	all          []permission // of the ticket, of its key, and of the key's creator: each must allow a request
 	expires      time.Time    // the earliest expiry of the three, or zero
 }
@@ -200,7 +202,7 @@ func (k *Checker) allowed(c *credential, now time.Time) (*allowance, error) {
 		return nil, errTooEarly
 	}
 	// Find the key and its creator. For a root key, both stay nil. A key is not valid any more if its creator was revoked.
-	var key, creator *event.Key
+	var key, creator *command.Key
 	if root, ok := k.root(c.key); ok {
 		if root != c.public {
 			return nil, errUnknownKey
@@ -228,7 +230,7 @@ func (k *Checker) allowed(c *credential, now time.Time) (*allowance, error) {
 
 // allowance combines the grants and the expiry times of the ticket, its key and the key's creator. key is nil for a root
 // key. The result is nil if the key no longer has the public half with which the credential was verified.
-func (c *credential) allowance(key, creator *event.Key) *allowance {
+func (c *credential) allowance(key, creator *command.Key) *allowance {
 	a := &allowance{key: key, creator: creator, expires: c.until}
 	if c.ticket != nil {
 		a.all = append(a.all, c.ticket)
@@ -243,7 +245,7 @@ func (c *credential) allowance(key, creator *event.Key) *allowance {
 			a.expires = t
 		}
 	}
-	half := slices.IndexFunc(key.Halves, func(h event.KeyHalf) bool { return h.Public == c.public })
+	half := slices.IndexFunc(key.Halves, func(h command.KeyHalf) bool { return h.Public == c.public })
 	if half < 0 {
 		return nil
 	}
@@ -251,7 +253,7 @@ func (c *credential) allowance(key, creator *event.Key) *allowance {
 	if until := key.Halves[half].Until; until != 0 {
 		ends(until)
 	}
-	for _, k := range []*event.Key{key, creator} {
+	for _, k := range []*command.Key{key, creator} {
 		if k == nil {
 			continue
 		}
@@ -332,7 +334,7 @@ func Sign(c *gin.Context, grants []event.Grant, subject string, life time.Durati
 	if err != nil {
 		return "", expires, err
 	}
-	key, err := event.ParseAccessKey(text)
+	key, err := accesskey.Parse(text)
 	if err != nil {
 		return "", expires, errInvalid
 	}
@@ -343,7 +345,7 @@ func Sign(c *gin.Context, grants []event.Grant, subject string, life time.Durati
 }
 
 // NewTicket signs a ticket. Its times are in whole seconds, so it can be valid for up to a second more than life.
-func NewTicket(key event.AccessKey, grants []event.Grant, subject string, now time.Time, life time.Duration) (ticket string, expires time.Time, err error) {
+func NewTicket(key accesskey.Key, grants []event.Grant, subject string, now time.Time, life time.Duration) (ticket string, expires time.Time, err error) {
 	raw, err := json.Marshal(grants)
 	if err != nil {
 		return "", expires, err

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 )
 
-type keyList map[event.KeyID]*event.Key
+type keyList map[event.KeyID]*command.Key
 
-func (l keyList) AccessKey(id event.KeyID) *event.Key { return l[id] }
-func (l keyList) AccessKeys() []*event.Key            { return nil }
+func (l keyList) AccessKey(id event.KeyID) *command.Key { return l[id] }
+func (l keyList) AccessKeys() []*command.Key            { return nil }
 
 func TestExpired(t *testing.T) {
 	t.Parallel()

@@ -10,6 +10,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -104,7 +105,7 @@ func checkChosenAgent(who *Caller, cmd *command.CreateRun) error {
 // fixChild applies fixed values to a child run. They come from the grants with write on the thread of the calling run,
 // because those grants allow its host to create children.
 func fixChild(c *Caller, cmd *command.CreateRun) error {
-	thread := event.CallerThread(cmd.Thread)
+	thread := childrun.CallerThread(cmd.Thread)
 	choices := fixedRuns(c, event.MayWrite, thread)
 	// The retry of a child gets its values from the failed child.
 	if choices == nil || cmd.Retry {

@@ -12,6 +12,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/raftlog"
@@ -326,7 +327,7 @@ const wrongForm = "-"
 // no log or response can repeat it.
 func extractCredential(r *http.Request) (string, error) {
 	text, found := takeTickets(r)
-	if event.IsAccessKey(text) {
+	if accesskey.HasPrefix(text) {
 		return "", errKeyInURL // whoever logs the URL has the key
 	}
 	if found > 0 && text == "" {
@@ -374,7 +375,7 @@ func takeTickets(r *http.Request) (ticket string, count int) {
 // looksLikeCredential reports whether a text claims to be a key or a ticket. During a transition, programs may still send what a
 // node without access control ignores.
 func looksLikeCredential(text string) bool {
-	if event.IsAccessKey(text) {
+	if accesskey.HasPrefix(text) {
 		return true
 	}
 	t, _, err := tickets.ParseUnverified(text, new(claims))
@@ -382,7 +383,7 @@ func looksLikeCredential(text string) bool {
 		return false
 	}
 	id, _ := t.Header["kid"].(string)
-	return event.CheckKeyID(id)
+	return accesskey.CheckID(id)
 }
 
 // Checks reports whether the node has access control.

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -57,8 +58,8 @@ func TestKeysRevokedWhileTheNodeWasStopped(t *testing.T) {
 		"without a leader": {catchUp: response.ErrUnavailable, write: response.ErrUnavailable},
 		"led meanwhile":    {write: errInvalid},
 	} {
-		key := event.NewAccessKey()
-		keys := keyList{key.ID: {ID: key.ID, Halves: []event.KeyHalf{{Public: key.Public()}}, Grants: []event.Grant{{May: []event.Verb{event.MayDelete}, Prefix: &prefix}}}}
+		key := accesskey.New()
+		keys := keyList{key.ID: {ID: key.ID, Halves: []command.KeyHalf{{Public: key.Public()}}, Grants: []event.Grant{{May: []event.Verb{event.MayDelete}, Prefix: &prefix}}}}
 		k := New(Config{Roots: noRoots{}})
 		leader := make(chan struct{})
 		elected := sync.OnceFunc(func() { close(leader) })

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 )
 
 // Allows returns [Caller.Run] for runs whose threads are known.
-func Allows(c *Caller) event.Allows {
+func Allows(c *Caller) reads.Allows {
 	return func(verb event.Verb, id event.RunID, thread event.ThreadID) bool {
 		return c == nil || c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
 	}
@@ -17,12 +18,12 @@ func Allows(c *Caller) event.Allows {
 
 // Readable returns the runs that the caller may read, for a search. If the search is limited to a thread that the
 // caller may read, these are all runs of that thread, as in a list.
-func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Readable, error) {
+func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (reads.Readable, error) {
 	// The checks Thread and Run return nil if they allow the access.
 	if thread != "" && c.Thread(event.MayRead, thread) == nil {
-		return event.Readable{Threads: []event.ThreadID{thread}}, nil
+		return reads.Readable{Threads: []event.ThreadID{thread}}, nil
 	}
-	var may event.Readable
+	var may reads.Readable
 	if prefixes, err := c.Prefixes(event.MayRead); err == nil { // otherwise only threads and runs are granted
 		slices.Sort(prefixes)
 		may.Prefixes = slices.Compact(prefixes)
@@ -42,7 +43,7 @@ func (c *Caller) Readable(ctx context.Context, thread event.ThreadID) (event.Rea
 			case err == nil:
 				may.Runs = append(may.Runs, g.Run)
 			case !Hidden(err) && !errors.Is(err, event.ErrRunDeleted):
-				return event.Readable{}, err
+				return reads.Readable{}, err
 			}
 		}
 	}

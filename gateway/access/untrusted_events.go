@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 )
@@ -22,7 +23,7 @@ func checkFirstEvents(c *Caller, id event.RunID, thread event.ThreadID, events [
 	case denied == nil:
 		return events, nil
 	// These events come from an agent, and a host would believe them.
-	case raisesInterrupt(events), event.HasStepRecord(events), event.HasResult(events), slices.ContainsFunc(events, isSummary):
+	case raisesInterrupt(events), hasStepRecord(events), event.HasResult(events), slices.ContainsFunc(events, isSummary):
 		return nil, denied
 	// The JSON is ambiguous, for example because it has the field resume twice.
 	case hidesDecisions(events):
@@ -42,6 +43,14 @@ func checkFirstEvents(c *Caller, id event.RunID, thread event.ThreadID, events [
 		return nil, response.Invalid("body", "", fmt.Sprintf("cannot come from a ticket without write: event %d: %s", invalid.Index, invalid.Reason))
 	}
 	return marked, err
+}
+
+// hasStepRecord reports whether one of the events is a step record, bare or wrapped.
+func hasStepRecord(events []event.Event) bool {
+	return slices.ContainsFunc(events, func(e event.Event) bool {
+		_, bare, _ := event.Unwrap(e.Raw)
+		return event.IsStepRecord(e.Raw) || event.IsStepRecord(bare)
+	})
 }
 
 func isSummary(e event.Event) bool {
@@ -68,5 +77,5 @@ func hasDecisions(events []event.Event) bool {
 // hidesDecisions reports whether a host could find a decision in the events that the cluster has not checked. For example, if a
 // field appears twice, JSON parsers differ in which one they keep.
 func hidesDecisions(events []event.Event) bool {
-	return slices.ContainsFunc(events, func(e event.Event) bool { return !event.HasPlainDecisions(&e) })
+	return slices.ContainsFunc(events, func(e event.Event) bool { return !interrupts.HasPlainDecisions(&e) })
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
@@ -155,8 +156,8 @@ func (api *API) createKey(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	secret, who := event.NewAccessKey(), access.Of(c.Request.Context())
-	cmd := &command.CreateKey{ID: secret.ID, Public: secret.Public(), Name: o.Text("name", event.MaxKeyName), Grants: grantsOf(o)}
+	secret, who := accesskey.New(), access.Of(c.Request.Context())
+	cmd := &command.CreateKey{ID: secret.ID, Public: secret.Public(), Name: o.Text("name", command.MaxKeyName), Grants: grantsOf(o)}
 	if ms := o.Number("expiresInMs", 1, event.MaxRetainMs); ms != nil {
 		at := event.Time(time.Now().UnixMilli() + *ms)
 		cmd.ExpiresAt = &at
@@ -218,7 +219,7 @@ func (api *API) rotateKey(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	secret := event.NewAccessKey()
+	secret := accesskey.New()
 	secret.ID = id
 	cmd := command.RotateKey{ID: id, Public: secret.Public()}
 	if grace > 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
@@ -54,7 +55,7 @@ type Reader interface {
 	hosthistory.Branches
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
+	EarlierSteps(ctx context.Context, id event.RunID) (reads.EarlierSteps, error)
 }
 
 // Routes registers the handlers of this package.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/response"
@@ -32,7 +33,7 @@ func (e *changesGone) Problem() (code string, fields any) { return response.Code
 // Changes is the stream of changes in this node's state.
 type Changes struct {
 	State interface {
-		Changes(ctx context.Context, from event.Offset, max int) (event.ChangePage, error)
+		Changes(ctx context.Context, from event.Offset, max int) (reads.ChangePage, error)
 		WatchChanges() flow.Watch
 	}
 	// Prefix and ThreadPrefix limit Visible to the runs that have them.
@@ -45,7 +46,7 @@ type Changes struct {
 // Read reads the stream of changes from an offset, from this node's state. If the offset is no longer kept,
 // the error is a [*changesGone]. If it is after the tail that this node knows, the error is an
 // [*event.OffsetOutOfRange]. All protocols that serve the stream use this method.
-func (feed Changes) Read(ctx context.Context, from event.Offset, limit int) (event.ChangePage, error) {
+func (feed Changes) Read(ctx context.Context, from event.Offset, limit int) (reads.ChangePage, error) {
 	page, err := feed.State.Changes(ctx, from, limit)
 	switch {
 	case err != nil:
@@ -63,7 +64,7 @@ type VisibleChanges struct {
 	Changes     []event.Change
 	Offsets     []event.Offset // of the changes
 	Next        event.Offset   // where the next read begins
-	First, Tail event.Offset   // as in event.ChangePage
+	First, Tail event.Offset   // as in reads.ChangePage
 }
 
 // Visible is like Read, but leaves out changes of runs that the caller may not see. It reads on until there is something

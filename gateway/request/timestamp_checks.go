@@ -4,6 +4,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -33,7 +34,7 @@ func misreadReason(n int64) string {
 // checkExpiries rejects an interrupt that should expire, but never would, because its expiresAt is misspelled or is no valid time.
 // index is that of the RUN_FINISHED in its request.
 func checkExpiries(finished []byte, index int) error {
-	interrupts := scan.Elements(event.InterruptsOf(finished))
+	interrupts := scan.Elements(interrupts.InterruptsOf(finished))
 	for q, ok := interrupts.Next(); ok; q, ok = interrupts.Next() {
 		if reason := expiryFault(gjson.ParseBytes(q)); reason != "" {
 			return &event.InvalidEvent{Index: index, Reason: reason}
@@ -49,7 +50,7 @@ func expiryFault(interrupt gjson.Result) (reason string) {
 	interrupt.ForEach(func(name, value gjson.Result) bool {
 		switch {
 		case value.Type == gjson.Null, value.Raw == `""`:
-		case name.Str == field && !event.IsMoment(value.Str):
+		case name.Str == field && !interrupts.IsMoment(value.Str):
 			reason = "the expiresAt of an interrupt must be a time in ISO 8601, such as 2030-01-31T14:00:00Z"
 		// expiresAt is missing, but another field has almost that name: with other case or separators, a typo, or another ending.
 		case !has && (Misspelled(name.Str, field) || resembles(name.Str, value, field)):

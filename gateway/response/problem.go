@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -258,7 +259,7 @@ func find(err error) Problem {
 		return NewProblem(refusal.Code(), refusal.Error(), refusal)
 	case errors.As(err, &input):
 		return NewProblem(CodeBadRequest, input.Error(), input)
-	case errors.Is(err, event.ErrBadCursor):
+	case errors.Is(err, reads.ErrBadCursor):
 		input = &inputError{"query", "cursor", "did not come from an earlier page"}
 		return NewProblem(CodeBadRequest, input.Error(), input)
 	case errors.As(err, &tooLong):

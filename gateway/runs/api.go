@@ -62,7 +62,7 @@ type Reader interface {
 	// RunAt returns the run as it was when it had only the events before at.
 	RunAt(ctx context.Context, id event.RunID, at event.Offset) (event.Run, error)
 	// Runs returns a page of the runs that match q, and the cursor of the next page, or "" after the last
-	// page. If q.Cursor did not come from Runs, the error is event.ErrBadCursor.
+	// page. If q.Cursor did not come from Runs, the error is reads.ErrBadCursor.
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	// Fold computes a projection from the events before at, or from all events if at is nil. offset is the
 	// number of the run's events that it used. If scope is a thread or a branch, its earlier runs come first.

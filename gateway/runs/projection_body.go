@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
@@ -103,7 +104,7 @@ func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, 
 }
 
 func isImported(run *event.Run) bool {
-	_, imported := event.ImportOf(run.Metadata)
+	_, imported := imports.SourceOf(run.Metadata)
 	return imported
 }
 

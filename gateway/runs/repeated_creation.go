@@ -20,7 +20,7 @@ import (
 // Such a command changes nothing, so the comparison can follow it, and need not be a rule of Apply. It reads the stored input.
 // So a first creation pays nothing for it, and it also holds for the runs of older releases.
 
-// checkRepeated returns a [event.KeyConflict] if cmd has another input or names another agent than the run of res.
+// checkRepeated returns an [event.KeyConflict] if cmd has another input or names another agent than the run of res.
 func (api *API) checkRepeated(ctx context.Context, cmd *command.CreateRun, res command.Result) error {
 	if cmd.Started == nil {
 		return nil

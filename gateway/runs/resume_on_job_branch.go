@@ -6,11 +6,12 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/gateway/access"
 )
 
 // A thread can have several independent jobs. Each is a branch that began with newBranch, and that is no edit of a chat: see
-// [event.IndependentKey]. A run that resumes a job's interrupt must be on that job's branch, because hosts of all releases
+// [interrupts.IndependentKey]. A run that resumes a job's interrupt must be on that job's branch, because hosts of all releases
 // look for the approved tool call in the history of their run.
 
 // returnToJob checks whether a new run resumes an interrupt of such a job. If so, it sets cmd.Parent to the job's newest run, and
@@ -23,7 +24,7 @@ func (api *API) returnToJob(ctx context.Context, cmd *command.CreateRun, started
 	if cmd.Parent != "" || dialogue == nil || len(dialogue.Decisions) == 0 || access.Of(ctx).Thread(event.MayCreate, cmd.Thread) != nil {
 		return false, nil
 	}
-	decisions := event.DecisionsOf(started.Raw)
+	decisions := interrupts.DecisionsOf(started.Raw)
 	approval := slices.IndexFunc(dialogue.Decisions, func(a event.DecisionRef) bool { return decisions[a.InterruptID].Permits })
 	// An approval must find its interrupt, so this node first catches up with the leader. That can fail. A request without an
 	// approval runs no approved tool, and goes on with what this node knows.

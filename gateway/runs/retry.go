@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -24,7 +25,7 @@ import (
 //   - from: begin at the step with this name;
 //   - retryKept: also run the steps of kept failures again.
 //
-// An [event.RetryNote] has these options, and is stored in the retry's RUN_STARTED.
+// An [retries.Note] has these options, and is stored in the retry's RUN_STARTED.
 
 // retryRun is POST /v1/runs/{runId}/retry. It creates the run that continues a failed one, or finds it.
 func (api *API) retryRun(c *gin.Context) error {
@@ -38,7 +39,7 @@ func (api *API) retryRun(c *gin.Context) error {
 	}
 	res, err := api.Log.Write(c, cmd)
 	// If the retry existed already, the response must describe that one, and not the plan of this request.
-	planned := event.RetryNoteOf(cmd.Started.Raw)
+	planned := retries.NoteOf(cmd.Started.Raw)
 	stored := planned
 	if err == nil && !res.Created {
 		stored, err = api.noteOfExisting(c.Request.Context(), res, note)
@@ -57,7 +58,7 @@ type retryPlans struct {
 }
 
 // plan checks the caller's permissions, and builds the command that retries the run of the request's path.
-func (p retryPlans) plan(c *gin.Context, note event.RetryNote) (cmd command.CreateRun, plan event.RetryPlan, isWriter bool, err error) {
+func (p retryPlans) plan(c *gin.Context, note retries.Note) (cmd command.CreateRun, plan retries.Plan, isWriter bool, err error) {
 	id, err := request.RunID(c)
 	if err != nil {
 		return cmd, plan, false, err
@@ -92,7 +93,7 @@ func (p retryPlans) plan(c *gin.Context, note event.RetryNote) (cmd command.Crea
 const maxFromBytes = 16 << 10
 
 // readRetry reads the body of a retry.
-func readRetry(c *gin.Context) (note event.RetryNote, err error) {
+func readRetry(c *gin.Context) (note retries.Note, err error) {
 	o, err := request.ReadObject(c)
 	if err != nil {
 		return note, err
@@ -109,7 +110,7 @@ func readRetry(c *gin.Context) (note event.RetryNote, err error) {
 
 // noteOfExisting returns the note of a retry that existed before the request. It rejects a request for something that this
 // retry does not do.
-func (api *API) noteOfExisting(ctx context.Context, found command.Result, requested event.RetryNote) (note event.RetryNote, err error) {
+func (api *API) noteOfExisting(ctx context.Context, found command.Result, requested retries.Note) (note retries.Note, err error) {
 	// Wait until this node has applied the write that has found the retry.
 	if err := api.State.Reach(ctx, found.Index); err != nil {
 		return note, err
@@ -124,12 +125,12 @@ func (api *API) noteOfExisting(ctx context.Context, found command.Result, reques
 }
 
 // storedNote returns the note in the RUN_STARTED of a retry.
-func (api *API) storedNote(ctx context.Context, retry event.RunID) (event.RetryNote, error) {
+func (api *API) storedNote(ctx context.Context, retry event.RunID) (retries.Note, error) {
 	page, err := api.Reader.Records(ctx, retry, 0, 1, 1)
 	if err != nil {
-		return event.RetryNote{}, err
+		return retries.Note{}, err
 	}
-	return event.RetryNoteOf(page.Records[0].Raw), nil
+	return retries.NoteOf(page.Records[0].Raw), nil
 }
 
 // retryReport is what the response to a retry has in addition to the run.
@@ -141,7 +142,7 @@ type retryReport struct {
 
 // reportOfRetry describes the retry that the cluster has stored. planned is the note of the retry that this request has
 // proposed, and keptFailures has that retry's kept failures. The notes can differ only if the retry existed already.
-func reportOfRetry(planned, stored event.RetryNote, keptFailures []string, isWriter bool) retryReport {
+func reportOfRetry(planned, stored retries.Note, keptFailures []string, isWriter bool) retryReport {
 	report := retryReport{PassedRunIDs: stored.Passed}
 	// keptFailures does not describe a stored retry that runs other steps again than the planned one would. ByCancel turns on
 	// newer rules for cancelled steps, so it can differ if the cluster was upgraded in between.

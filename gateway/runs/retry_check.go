@@ -6,13 +6,14 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/gateway/response"
 )
 
 // check is GET /v1/runs/{runId}/retry. It plans a retry without options, and writes nothing. So the web UI can count the runs
 // that it is going to retry.
 func (p retryPlans) check(c *gin.Context) error {
-	_, plan, _, err := p.plan(c, event.RetryNote{})
+	_, plan, _, err := p.plan(c, retries.Note{})
 	if err != nil {
 		return err
 	}

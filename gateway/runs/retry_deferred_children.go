@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -46,7 +47,7 @@ func copyDeferred(ctx context.Context, reader ChildReader, retry *command.Create
 // Start is what the RUN_STARTED of a child has from its caller. Each part can be nil.
 type Start struct {
 	Input []byte
-	// Unset describes which fields of a typed input were not set, because JSON loses that. It is the value of [event.UnsetKey],
+	// Unset describes which fields of a typed input were not set, because JSON loses that. It is the value of [childrun.UnsetKey],
 	// and only for a deferred child. It is part of the event, so that a copy of the child keeps it.
 	Unset []byte
 }
@@ -60,7 +61,7 @@ func ReadStart(ctx context.Context, reader ChildReader, child event.RunID) (star
 	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.Exists() {
 		start.Input = []byte(given.Raw)
 	}
-	if given := gjson.GetBytes(page.Records[0].Raw, "metadata."+gjson.Escape(event.UnsetKey)); given.Exists() {
+	if given := gjson.GetBytes(page.Records[0].Raw, "metadata."+gjson.Escape(childrun.UnsetKey)); given.Exists() {
 		start.Unset = []byte(given.Raw)
 	}
 	return start, nil
@@ -71,7 +72,7 @@ func (s Start) Event(child *command.CreateRun) (*event.Event, error) {
 	if s.Unset == nil {
 		return Started(child, s.Input)
 	}
-	return startedWith(child, s.Input, slices.Concat([]byte(`{"`+event.UnsetKey+`":`), s.Unset, []byte("}")))
+	return startedWith(child, s.Input, slices.Concat([]byte(`{"`+childrun.UnsetKey+`":`), s.Unset, []byte("}")))
 }
 
 func addCopy(ctx context.Context, reader ChildReader, retry *command.CreateRun, child *event.Run) error {
@@ -80,7 +81,7 @@ func addCopy(ctx context.Context, reader ChildReader, retry *command.CreateRun, 
 		return err
 	}
 	// The copy gets a thread of its own, whose id is derived from the retry and the original child. It is also the copy's run id.
-	thread := event.DeferredCopy(retry.Run, child.RunID).Thread(retry.Thread)
+	thread := childrun.DeferredCopy(retry.Run, child.RunID).Thread(retry.Thread)
 	started, err := start.Event(&command.CreateRun{Run: event.RunID(thread), Thread: thread})
 	if err != nil {
 		return err

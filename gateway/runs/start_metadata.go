@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -30,7 +31,7 @@ func marksOf(r *http.Request, cmd *command.CreateRun, input []byte, independent 
 		marks[trustedEditsKey] = true
 	}
 	if independent {
-		marks[event.IndependentKey] = true
+		marks[interrupts.IndependentKey] = true
 	}
 	if len(marks) == 0 {
 		return nil

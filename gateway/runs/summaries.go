@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -14,7 +15,7 @@ type Summaries interface {
 	// OwnUsage returns a run's own tokens, and their cost. The cost is nil if the node has no prices.
 	OwnUsage(ctx context.Context, id event.RunID) (event.TokenSum, *event.CostEstimate, error)
 	// CountedRuns is [Reader.Runs] for a query with a tool, a cause or inherited values. allows has the caller's permissions.
-	CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error)
+	CountedRuns(ctx context.Context, q event.RunQuery, allows reads.Allows) (runs []event.Run, next string, err error)
 	// AddErrors gives the failed and lost runs of a list their errors, if they lack them. It never waits for the archive.
 	AddErrors(ctx context.Context, runs []event.Run) error
 }

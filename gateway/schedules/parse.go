@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
@@ -62,7 +63,7 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 	if err != nil {
 		return response.Invalid("body", "input", "cannot be part of an event: "+err.Error())
 	}
-	walk := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: run.Run, Thread: run.Thread})
+	walk := grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Run: run.Run, Thread: run.Thread})
 	run.Started.FlagLostCalls(nil)
 	if reason := walk.Take(&run.Started.Header); reason != "" {
 		return response.Invalid("body", "input", "cannot begin a run: "+reason)

@@ -10,6 +10,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -22,10 +23,10 @@ import (
 // Scanner is the part of a node's own state that reads many runs. Each call, a scan, ends after about one second. It uses only
 // the runs in may, which are those that the caller may read.
 type Scanner interface {
-	// Search returns one page of a search. If q.Cursor did not come from a search, the error is event.ErrBadCursor.
-	Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error)
+	// Search returns one page of a search. If q.Cursor did not come from a search, the error is reads.ErrBadCursor.
+	Search(ctx context.Context, q event.SearchQuery, may reads.Readable) (event.SearchPage, error)
 	// StatsBy returns the statistics of the selected runs. allows has the caller's permissions.
-	StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error)
+	StatsBy(ctx context.Context, q event.StatsQuery, may reads.Readable, allows reads.Allows) (event.Stats, error)
 }
 
 // maxScans is the number of scans that can run at the same time. Each needs memory for a run and a part of the index.
@@ -63,10 +64,10 @@ func (api *API) search(c *gin.Context) error {
 	// A page has a limit, so it takes its share of the budget only when it is complete.
 	ctx := c.Request.Context()
 	return api.respond(c, func(context.Context) (any, error) {
-		page, err := scan(ctx, api, q, sel.ThreadID, func(may event.Readable) (event.SearchPage, error) {
+		page, err := scan(ctx, api, q, sel.ThreadID, func(may reads.Readable) (event.SearchPage, error) {
 			return api.scanner.Search(ctx, sel, may)
 		})
-		if errors.Is(err, event.ErrBadCursor) {
+		if errors.Is(err, reads.ErrBadCursor) {
 			return nil, response.Invalid("query", "cursor", "did not come from a search")
 		}
 		return &page, err
@@ -78,7 +79,7 @@ func (api *API) stats(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	query := statsQueryOf(q)
 	return api.respond(c, func(ctx context.Context) (any, error) {
-		stats, err := scan(ctx, api, q, query.ThreadID, func(may event.Readable) (event.Stats, error) {
+		stats, err := scan(ctx, api, q, query.ThreadID, func(may reads.Readable) (event.Stats, error) {
 			return api.scanner.StatsBy(ctx, query, may, access.Allows(access.Of(ctx)))
 		})
 		return &stats, err
@@ -122,7 +123,7 @@ func filterOf(q *request.Query) event.RunFilter {
 
 // scan checks the query, waits until this node's state is as fresh as the request requires and until a scan can run,
 // and then calls read with the runs that the caller may read.
-func scan[T any](ctx context.Context, api *API, q *request.Query, thread event.ThreadID, read func(event.Readable) (T, error)) (none T, err error) {
+func scan[T any](ctx context.Context, api *API, q *request.Query, thread event.ThreadID, read func(reads.Readable) (T, error)) (none T, err error) {
 	fresh := replica.FreshnessOf(q)
 	// minOffset asks for a state that has an offset of one run, and a scan names no run.
 	if fresh.Offset != nil {

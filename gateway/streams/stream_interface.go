@@ -86,7 +86,7 @@ func splitBody(contentType string, body []byte) ([][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return event.SplitMessages(text)
+		return splitMessages(text)
 	}
 	var m [][]byte
 	for len(body) > maxPieceBytes {

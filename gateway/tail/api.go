@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
@@ -27,9 +28,9 @@ type Reader interface {
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	// StepRecords searches a run for step records, with the limits of Records. Only it returns their content. A page can
 	// be empty although more follow.
-	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error)
 	// EarlierSteps returns the steps that earlier runs have begun and that this run continues, with the content of their records.
-	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
+	EarlierSteps(ctx context.Context, id event.RunID) (reads.EarlierSteps, error)
 	// RetriedSteps is for a run that retries a failed one. It returns the step records that the retry takes over, and their runs.
 	RetriedSteps(ctx context.Context, retry event.RunID) (event.RetriedSteps, []event.RunID, error)
 	// PrivateList returns the private list with which a run begins. known names a save whose items the caller has.

@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -39,7 +40,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		return err
 	}
 	return api.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) (b []byte, err error) {
-		var page event.StepRecordPage
+		var page reads.StepRecordPage
 		// If the run or the offset is not found, this node may be behind. Prove then lets it catch up, and reads again.
 		err = api.State.Prove(ctx, func() (err error) {
 			page, err = api.Reader.StepRecords(ctx, id, from, limit, maxBytes)

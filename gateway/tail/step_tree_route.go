@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/internal/rawjson"
@@ -94,7 +95,7 @@ func (r steppedRun) Event(at event.Offset) ([]byte, error) {
 // HasChild reports whether the step with this name has created a child run. The child's id can be computed: it follows from
 // the caller's thread and the step's key. For a retry, that key names the first run of the chain.
 func (r steppedRun) HasChild(name string) (bool, error) {
-	thread := event.CallOf(event.StepKey(cmp.Or(r.FirstRunID, r.RunID), name)).Thread(r.ThreadID)
+	thread := childrun.CallOf(event.StepKey(cmp.Or(r.FirstRunID, r.RunID), name)).Thread(r.ThreadID)
 	child, err := r.reader.RunHead(r.ctx, event.RunID(thread))
 	if errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) {
 		return false, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
@@ -53,8 +54,8 @@ type API struct {
 type Reader interface {
 	// Thread returns a thread as it is at one moment. If the head is not a run of the thread, the error is
 	// event.ErrRunNotFound or event.ErrRunDeleted. If the cursor never came from a response, the error is
-	// event.ErrBadCursor.
-	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
+	// reads.ErrBadCursor.
+	Thread(ctx context.Context, id event.ThreadID, q reads.ThreadQuery) (reads.ThreadView, error)
 	// ThreadEnd returns only the cursor of Thread. It never waits for the archive.
 	ThreadEnd(ctx context.Context, id event.ThreadID) (event.ThreadCursor, error)
 	// ThreadHas reports whether a reader can continue at a cursor, in a thread with that end.
@@ -68,12 +69,12 @@ type Reader interface {
 	Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) ([]event.ListedInterrupt, []string, error)
 	// ThreadRecords reads the events of a thread after a cursor, in the order of its runs. A run's events come
 	// only when all earlier runs have ended.
-	ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error)
+	ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (reads.ThreadRecordPage, error)
 	// NewestBranch returns the transcript of the branch that ends at a cursor, or nil if it is that of the thread.
 	NewestBranch(ctx context.Context, id event.ThreadID, end event.ThreadCursor) (projection.Fold, error)
 	// ThreadStepRecords is [tail.Reader.StepRecords] for the runs of a thread, in order of creation. more reports
 	// whether the thread has events after the page.
-	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error)
+	ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page reads.ThreadRecordPage, more bool, err error)
 	// RunStart returns the cursor before a run's first event. If the thread lacks the run, that is the thread's beginning.
 	RunStart(id event.ThreadID, run event.RunID) (event.ThreadCursor, error)
 	// ThreadRuns returns the runs of a thread, the oldest first.
@@ -179,7 +180,7 @@ func (api *API) getThread(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	sel := event.ThreadQuery{Head: r.head(), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit), Before: r.q.Text("before")}
+	sel := reads.ThreadQuery{Head: r.head(), Limit: r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit), Before: r.q.Text("before")}
 	messages, mark := r.messages(), attachment.MarkOf(r.q)
 	// ?known is a token from an earlier response. It says which messages the reader has, so that they can be left out.
 	var lists *known.Lists
@@ -248,7 +249,7 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	sel := reads.ThreadQuery{Head: r.head(), Limit: 1}
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
@@ -260,7 +261,7 @@ func (api *API) getThreadTranscript(c *gin.Context) error {
 
 // respondWithThread reads a thread and responds with the JSON from build. Before it reports that a head does not exist, it
 // makes sure that this node is not behind.
-func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
+func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel reads.ThreadQuery, build func(*threadRead) ([]byte, error)) error {
 	return api.sendThread(c, id, sel, build, func(b []byte) error {
 		api.State.SetReadToken(c)
 		return response.JSON(c, http.StatusOK, b)
@@ -268,7 +269,7 @@ func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel event.T
 }
 
 // sendThread is respondWithThread for a response of any type.
-func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQuery, build func(*threadRead) ([]byte, error), send func([]byte) error) error {
+func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel reads.ThreadQuery, build func(*threadRead) ([]byte, error), send func([]byte) error) error {
 	ctx := c.Request.Context()
 	var b []byte
 	// Answer builds the response within the limits for folds. The memory of b stays reserved until free is called.
@@ -289,7 +290,7 @@ func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQu
 		b, err = build(&t)
 		return b, err
 	})
-	if errors.Is(err, event.ErrBadCursor) {
+	if errors.Is(err, reads.ErrBadCursor) {
 		return response.Invalid("query", "before", "did not come from a response about this thread")
 	}
 	if err != nil {
@@ -318,14 +319,14 @@ func appendMissing(dst []byte, t *threadRead) []byte {
 func appendThreadRest(dst []byte, t *threadRead) ([]byte, error) {
 	rest := struct {
 		ActiveRun  *event.Run        `json:"activeRun"`
-		Queued     []event.QueuedRun `json:"queued"`
+		Queued     []reads.QueuedRun `json:"queued"`
 		Runs       []event.Run       `json:"runs"`
 		Interrupts []event.Interrupt `json:"interrupts"`
 		NextCursor string            `json:"nextCursor,omitempty"`
 		Metadata   json.RawMessage   `json:"metadata,omitempty"`
 	}{t.ActiveRun, t.Queued, t.Runs, t.Interrupts, t.NextCursor, t.Metadata}
 	if rest.Queued == nil {
-		rest.Queued = []event.QueuedRun{}
+		rest.Queued = []reads.QueuedRun{}
 	}
 	if rest.Runs == nil {
 		rest.Runs = []event.Run{}

@@ -12,6 +12,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -58,7 +59,7 @@ func (api *API) connectThread(c *gin.Context) error {
 	if err := api.State.Settle(ctx, "", freshness); err != nil {
 		return err
 	}
-	view, err := api.Threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
+	view, err := api.Threads.Thread(ctx, id, reads.ThreadQuery{Limit: 1})
 	if err != nil {
 		return err
 	}
@@ -66,7 +67,7 @@ func (api *API) connectThread(c *gin.Context) error {
 		if err := api.State.Freshen(ctx); err != nil {
 			return err
 		}
-		if view, err = api.Threads.Thread(ctx, id, event.ThreadQuery{Limit: 1}); err != nil {
+		if view, err = api.Threads.Thread(ctx, id, reads.ThreadQuery{Limit: 1}); err != nil {
 			return err
 		}
 	}

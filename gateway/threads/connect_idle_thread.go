@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 )
@@ -13,7 +14,7 @@ import (
 // next connect.
 func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in *connectInput) ([][]byte, error) {
 	for range maxThreadReads {
-		view, err := r.threads.Thread(ctx, id, event.ThreadQuery{Limit: 1})
+		view, err := r.threads.Thread(ctx, id, reads.ThreadQuery{Limit: 1})
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +46,7 @@ func (r history) connectEventsOfIdle(ctx context.Context, id event.ThreadID, in 
 }
 
 // showSameEndedRun reports whether a view and a transcript, whose last run is last, both end with the same ended run.
-func showSameEndedRun(view *event.ThreadView, last projection.ThreadRun) bool {
+func showSameEndedRun(view *reads.ThreadView, last projection.ThreadRun) bool {
 	if len(view.Runs) == 0 || !last.Ended {
 		return false
 	}

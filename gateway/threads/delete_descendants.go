@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 )
 
 // threadTree is a thread with the threads of its descendants, for a deletion. A run (the caller) can create a child run, such as
@@ -50,7 +51,7 @@ func (f *threadTree) addDescendants(ctx context.Context, threads Reader, root ev
 // to the root, and requires each thread on the way to be that of a real child.
 func (f *threadTree) addIfDescendant(ctx context.Context, root event.ThreadID, t *event.ThreadSummary) error {
 	depth := 0
-	for above := t.ThreadID; above != root; above = event.CallerThread(above) {
+	for above := t.ThreadID; above != root; above = childrun.CallerThread(above) {
 		if called, err := f.wasCalled(ctx, above); !called {
 			return err
 		}
@@ -74,7 +75,7 @@ func (f *threadTree) addIfDescendant(ctx context.Context, root event.ThreadID, t
 // its thread, so that run is looked up. A deleted run counts as a child. The cluster remembers its id as long as the thread
 // has runs or descendants.
 func (f *threadTree) wasCalled(ctx context.Context, thread event.ThreadID) (bool, error) {
-	if !event.IsCallThread(thread) {
+	if !childrun.IsCallThread(thread) {
 		return false, nil
 	}
 	child, err := f.runs.RunHead(ctx, event.RunID(thread))

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
@@ -19,7 +20,7 @@ import (
 
 // threadRead is a thread at one moment.
 type threadRead struct {
-	event.ThreadView                 // its runs and interrupts, and its cursor, which is a position in the thread's events
+	reads.ThreadView                 // its runs and interrupts, and its cursor, which is a position in the thread's events
 	transcript       projection.Fold // shared: it must not be changed
 	release          func()          // must be called when the transcript was read
 	missing          event.RunID     // the run at which the requested branch stopped early, because it is gone
@@ -41,7 +42,7 @@ type history struct {
 func (api *API) history() history { return history{api.Threads, api.Runs} }
 
 // read reads a thread. After a successful read, the caller must call t.release.
-func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (t threadRead, err error) {
+func (r history) read(ctx context.Context, id event.ThreadID, q reads.ThreadQuery) (t threadRead, err error) {
 	for range maxThreadReads {
 		if t.ThreadView, err = r.threads.Thread(ctx, id, q); err != nil {
 			return t, err

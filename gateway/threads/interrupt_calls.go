@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 )
@@ -54,7 +55,7 @@ const maxRepeatedCallBytes = event.MaxEventBytes
 
 // addTo adds the tool call to each interrupt that an open run has resumed, because a host can be working on it. v.Resumed
 // has the indexes of these interrupts. Older interrupts get no call, to keep reads of a thread cheap.
-func (calls *interruptCalls) addTo(ctx context.Context, v *event.ThreadView) (err error) {
+func (calls *interruptCalls) addTo(ctx context.Context, v *reads.ThreadView) (err error) {
 	named, repeatedBytes := make(map[string]bool), 0
 	for _, n := range v.Resumed {
 		interrupt := &v.Interrupts[n]

@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -42,7 +43,7 @@ func (api *API) listInterrupts(c *gin.Context) error {
 		}
 		return b, err
 	})
-	if errors.Is(err, event.ErrBadCursor) {
+	if errors.Is(err, reads.ErrBadCursor) {
 		return response.Invalid("query", "cursor", "did not come from a list of interrupts")
 	}
 	if err != nil {
@@ -73,7 +74,7 @@ func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, visib
 			break
 		}
 		// The reader returns one interrupt more than fits if more follow. cursors[i] is the position after found[i].
-		if i == q.Limit || size > event.MaxInterruptPageBytes {
+		if i == q.Limit || size > reads.MaxInterruptPageBytes {
 			page.NextCursor = cursors[i-1]
 			break
 		}

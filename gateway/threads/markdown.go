@@ -3,7 +3,7 @@ package threads
 import (
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/internal/markdown"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -15,7 +15,7 @@ func (api *API) getMarkdown(c *gin.Context) error {
 		return err
 	}
 	// The parameter head selects a branch by its last run. Without it, the file has the newest branch.
-	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
+	sel := reads.ThreadQuery{Head: r.head(), Limit: 1}
 	// finish returns the first error in the query, or waits until this node is as up to date as the request requires.
 	if err := r.finish(api.State, c); err != nil {
 		return err

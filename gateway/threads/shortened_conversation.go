@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
@@ -28,7 +29,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	sel := event.ThreadQuery{Head: r.head(), Limit: 1} // the response lists no runs, so the smallest page is enough
+	sel := reads.ThreadQuery{Head: r.head(), Limit: 1} // the response lists no runs, so the smallest page is enough
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
 	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
 	at := (*event.Offset)(r.q.Number("at"))

@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -107,7 +108,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 }
 
 func (t *feed) run(ctx context.Context) error {
-	var first event.ThreadRecordPage
+	var first reads.ThreadRecordPage
 	// Begin calls the function again while the cluster has no leader. found is false if the reader is not to be served.
 	found, err := t.Begin(ctx, func() (err error) {
 		first, err = t.locate(ctx)
@@ -131,7 +132,7 @@ func (t *feed) run(ctx context.Context) error {
 }
 
 // locate finds the cursor in the thread, or proves that it does not exist. It returns the first events.
-func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err error) {
+func (t *feed) locate(ctx context.Context) (first reads.ThreadRecordPage, err error) {
 	// Wait until this node's state is as fresh as the reader has asked for.
 	if err := t.replica.Settle(ctx, "", t.fresh); err != nil {
 		return first, err
@@ -213,6 +214,10 @@ func (t *feed) checkRuns(ctx context.Context, records []event.ThreadRecord) (err
 	return err
 }
 
+// queuedEventName is the name of the CUSTOM event with which the stream of a thread tells that its queue has changed.
+// The event is not in the log. Its value is {"runIds": […]}, and it repeats the cursor of the event before it.
+const queuedEventName = "runlog.queued"
+
 // sendQueue tells the reader if the queue of the thread has changed. The message repeats the reader's cursor, because
 // clients expect one in each message. So it comes only after an event.
 func (t *feed) sendQueue() error {
@@ -221,7 +226,7 @@ func (t *feed) sendQueue() error {
 		return nil
 	}
 	t.queue = queue
-	raw := []byte(`{"type":"CUSTOM","name":"` + event.QueuedEventName + `","value":{"runIds":[`)
+	raw := []byte(`{"type":"CUSTOM","name":"` + queuedEventName + `","value":{"runIds":[`)
 	for i, id := range queue {
 		if i > 0 {
 			raw = append(raw, ',')
@@ -232,7 +237,7 @@ func (t *feed) sendQueue() error {
 }
 
 // sendPage writes a page and moves the cursor behind it. It returns Again to read on at once, or Wait if there was nothing new.
-func (t *feed) sendPage(page *event.ThreadRecordPage) (flow.Next, error) {
+func (t *feed) sendPage(page *reads.ThreadRecordPage) (flow.Next, error) {
 	if n := len(page.Records); n > 0 {
 		t.readerCursor = page.Records[n-1].Cursor
 		if err := t.sendRecords(page); err != nil {
@@ -248,7 +253,7 @@ func (t *feed) sendPage(page *event.ThreadRecordPage) (flow.Next, error) {
 }
 
 // sendRecords writes the records of a page and removes them from it, because a write can take long.
-func (t *feed) sendRecords(page *event.ThreadRecordPage) error {
+func (t *feed) sendRecords(page *reads.ThreadRecordPage) error {
 	records := page.Records
 	page.Records = nil
 	buf := flow.NewChunk()

@@ -7,6 +7,8 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
@@ -30,7 +32,7 @@ type API struct {
 // Node is what a node's state knows about waits. fsm.Machine implements it. All methods can be called from any goroutine.
 type Node interface {
 	// Inbox returns the queued runs whose messages a run can take.
-	Inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, error)
+	Inbox(ctx context.Context, id event.RunID) ([]reads.InboxRun, error)
 	// Called returns the run whose outcome is the result of a call: the child with this thread, or the run that resumes it. id
 	// is empty if that run is deleted or was never created.
 	Called(ctx context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error)
@@ -45,11 +47,11 @@ type Reader interface {
 	runs.RetryPlanner
 	// OutrunCalls returns the calls of a failed run that have lost a race: the agent waited for the first of several steps, and went
 	// on without these. Its retry does not continue their children.
-	OutrunCalls(ctx context.Context, retry event.RunID) ([]event.CallID, error)
+	OutrunCalls(ctx context.Context, retry event.RunID) ([]childrun.CallID, error)
 	Run(ctx context.Context, id event.RunID) (event.Run, error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error)
 	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
 }
 

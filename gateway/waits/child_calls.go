@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
@@ -85,8 +86,8 @@ func parseCalls(ctx context.Context, o *request.Object, caller *event.Run) ([]ca
 		return nil, err
 	}
 	list := gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of calls")).Array()
-	if len(list) == 0 || len(list) > event.MaxCallsAtOnce {
-		o.Fail("calls", "must have 1 to "+strconv.Itoa(event.MaxCallsAtOnce)+" calls")
+	if len(list) == 0 || len(list) > childrun.MaxCallsAtOnce {
+		o.Fail("calls", "must have 1 to "+strconv.Itoa(childrun.MaxCallsAtOnce)+" calls")
 	}
 	var calls []callRequest
 	for i := 0; i < len(list) && o.Err == nil; i++ {
@@ -116,7 +117,7 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 	if c.child.Metadata != nil && c.isDeferred() {
 		c.removeMetadata(o)
 	}
-	c.setThread(event.CallOf(c.key).Thread(caller.ThreadID))
+	c.setThread(childrun.CallOf(c.key).Thread(caller.ThreadID))
 	o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"})
 	if o.Err != nil {
 		c.refused = o.Err
@@ -127,11 +128,11 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 func (c *callRequest) isDeferred() bool { return c.child.DeferOn != 0 }
 
 // removeMetadata is for a deferred child, which cannot have metadata: a retry of its caller copies the child without it. The one
-// allowed field is [event.UnsetKey], in which the client package lists the fields of a typed input that were not set. It moves
+// allowed field is [childrun.UnsetKey], in which the client package lists the fields of a typed input that were not set. It moves
 // into the child's RUN_STARTED, which the copy keeps. Other metadata makes the call invalid.
 func (c *callRequest) removeMetadata(o *request.Object) {
 	given := gjson.ParseBytes(c.child.Metadata).Map()
-	if unset, ok := given[event.UnsetKey]; ok && len(given) == 1 {
+	if unset, ok := given[childrun.UnsetKey]; ok && len(given) == 1 {
 		c.start.Unset, c.child.Metadata = []byte(unset.Raw), nil
 	} else {
 		o.Fail("metadata", "cannot be used with defer, because a retry copies a deferred child without it; use input")
@@ -153,5 +154,5 @@ func (c *callRequest) setThread(thread event.ThreadID) {
 		return
 	}
 	c.refused = fmt.Errorf("calls are nested too deeply, or the id of the first thread is too long: each call adds %d bytes to that id, and %d are allowed",
-		len(thread)-len(event.CallerThread(thread)), event.MaxIDBytes)
+		len(thread)-len(childrun.CallerThread(thread)), event.MaxIDBytes)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -47,7 +48,7 @@ func refusalCause(message string) []byte {
 func (api *API) describe(ctx context.Context, caller event.ThreadID, keys []string) ([]event.Call, error) {
 	calls, size := make([]event.Call, len(keys)), 0
 	for i, key := range keys {
-		calls[i] = event.Call{Key: key, ThreadID: event.CallOf(key).Thread(caller)}
+		calls[i] = event.Call{Key: key, ThreadID: childrun.CallOf(key).Thread(caller)}
 		if err := api.addState(ctx, &calls[i], &size); err != nil {
 			return nil, err
 		}
@@ -58,7 +59,7 @@ func (api *API) describe(ctx context.Context, caller event.ThreadID, keys []stri
 // endedCallKeys returns the keys of those calls from a thread that have ended.
 func (api *API) endedCallKeys(ctx context.Context, caller event.ThreadID, keys []string) (ended []string, err error) {
 	for _, key := range keys {
-		switch _, over, err := api.Waits.Called(ctx, event.CallOf(key).Thread(caller)); {
+		switch _, over, err := api.Waits.Called(ctx, childrun.CallOf(key).Thread(caller)); {
 		case err != nil:
 			return nil, err
 		case over:
@@ -111,14 +112,14 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	case run.StoppedBy == event.StopExpiry:
 		timedOut(c, "a question of the child has expired", event.CodeInterruptExpired)
 	case run.Error != nil:
-		c.Error, c.Code, c.Cause = "the child has failed: "+run.Error.Message, run.Error.Code, event.CauseOfFailure(record)
+		c.Error, c.Code, c.Cause = "the child has failed: "+run.Error.Message, run.Error.Code, childrun.CauseOfFailure(record)
 	case run.Status != event.StatusCompleted:
 		c.Error = "the child was cancelled"
 	default:
 		// If the result is a typed object, Unset lists its fields that were not set. JSON alone would lose that.
-		c.Unset = event.UnsetOfResult(record)
+		c.Unset = childrun.UnsetOfResult(record)
 		// Use the value that the agent has returned, or else the result in RUN_FINISHED, or else null.
-		c.Value, c.Types = event.Returned(record), event.TypesOfResult(record)
+		c.Value, c.Types = childrun.Returned(record), childrun.TypesOfResult(record)
 		if c.Value == nil {
 			c.Value, c.Types = run.Result, run.ResultTypes
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
 )
@@ -74,7 +75,7 @@ func (api *API) findDeferred(ctx context.Context, caller *event.Run, c *callRequ
 	}
 	// The id belongs to the child of another run, or of one that is gone. Derive another thread, and so another id, from a hash
 	// of both this run and the key.
-	c.setThread(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
+	c.setThread(childrun.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))
 	return false, nil
 }
 
@@ -109,7 +110,7 @@ func (api *API) RenewDeferred(ctx context.Context, caller *event.Run, steps []ev
 // deferredBy returns a request with which caller repeats the call of the earlier step with this key. It returns nil unless that
 // step's child was deferred, and has waited until the end of the earlier run.
 func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (*callRequest, error) {
-	thread := event.CallOf(key).Thread(caller.ThreadID)
+	thread := childrun.CallOf(key).Thread(caller.ThreadID)
 	old, err := api.Runs.RunHead(ctx, event.RunID(thread))
 	// CallerStatus is set only for a deferred child whose caller has ended.
 	if err != nil || old.CallerStatus == "" {

@@ -7,6 +7,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/projection"
@@ -50,7 +51,7 @@ func (api *API) readInbox(c *gin.Context) error {
 }
 
 // inbox returns the runs that a run can take. The caller must be a writer of the whole thread.
-func (api *API) inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, error) {
+func (api *API) inbox(ctx context.Context, id event.RunID) ([]reads.InboxRun, error) {
 	if err := access.Of(ctx).ThreadOf(ctx, event.MayWrite, id); err != nil {
 		return nil, err
 	}
@@ -58,7 +59,7 @@ func (api *API) inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, er
 }
 
 // fill adds as many of the queued runs as one append can take.
-func (api *API) fill(ctx context.Context, resp *inboxResponse, id event.RunID, queued []event.InboxRun) error {
+func (api *API) fill(ctx context.Context, resp *inboxResponse, id event.RunID, queued []reads.InboxRun) error {
 	branch, err := api.Runs.FoldBranch(ctx, id, projection.KindTranscript, nil)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
@@ -60,7 +61,7 @@ func (api *API) readableStart(ctx context.Context, id event.RunID) (start runs.S
 		start.Input = []byte("{}")
 	}
 	run, err := api.Runs.Run(ctx, id)
-	if unset := gjson.GetBytes(run.Metadata, gjson.Escape(event.UnsetKey)); unset.Exists() {
+	if unset := gjson.GetBytes(run.Metadata, gjson.Escape(childrun.UnsetKey)); unset.Exists() {
 		start.Unset = []byte(unset.Raw)
 	}
 	return start, err

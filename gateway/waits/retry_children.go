@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
 )
@@ -17,11 +19,11 @@ import (
 type retriedCaller struct {
 	api    *API
 	run    *event.Run
-	outrun func() ([]event.CallID, error) // the calls that had lost a race in the failed run. They are read only once
+	outrun func() ([]childrun.CallID, error) // the calls that had lost a race in the failed run. They are read only once
 }
 
 func (api *API) retriedCaller(ctx context.Context, run *event.Run) retriedCaller {
-	return retriedCaller{api, run, sync.OnceValues(func() ([]event.CallID, error) { return api.Runs.OutrunCalls(ctx, run.RunID) })}
+	return retriedCaller{api, run, sync.OnceValues(func() ([]childrun.CallID, error) { return api.Runs.OutrunCalls(ctx, run.RunID) })}
 }
 
 // retryChild continues a child that had failed before its caller was retried, and returns the index of that command. If the
@@ -47,7 +49,7 @@ func (c retriedCaller) retryChild(ctx context.Context, key string, id event.RunI
 // lost a race, because the agent has continued without its result.
 func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event.Run) (index uint64, err error) {
 	outrun, err := c.outrun()
-	if err != nil || slices.Contains(outrun, event.CallOf(key)) {
+	if err != nil || slices.Contains(outrun, childrun.CallOf(key)) {
 		return 0, err
 	}
 	// The caller's first record, its RUN_STARTED, has the options of its retry.
@@ -57,7 +59,7 @@ func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event
 	}
 	// The option RetryKept also runs those failed steps again whose failures a normal retry keeps.
 	retry := runs.Retry
-	if event.RetryNoteOf(first.Records[0].Raw).RetryKept {
+	if retries.NoteOf(first.Records[0].Raw).RetryKept {
 		retry = runs.RetryKept
 	}
 	cmd, err := retry(ctx, c.api.Runs, c.api.Folds, child, c.run.Forced)

@@ -10,7 +10,9 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -43,7 +45,7 @@ func (api *API) wait(c *gin.Context) error {
 	}
 	cmd := &command.ReleaseToWait{Run: h.run, Epoch: h.epoch, Until: until, Message: message}
 	for _, key := range keys {
-		cmd.Calls = append(cmd.Calls, event.CallOf(key))
+		cmd.Calls = append(cmd.Calls, childrun.CallOf(key))
 	}
 	if _, err := api.Log.Write(c, cmd); err != nil {
 		return err
@@ -60,8 +62,8 @@ func callKeysOf(o *request.Object) (keys []string) {
 		}
 		keys = append(keys, key.Str)
 	}
-	if len(keys) > event.MaxOpenCalls {
-		o.Fail("calls", "must have at most "+strconv.Itoa(event.MaxOpenCalls)+" keys")
+	if len(keys) > childrun.MaxOpenCalls {
+		o.Fail("calls", "must have at most "+strconv.Itoa(childrun.MaxOpenCalls)+" keys")
 	}
 	return keys
 }
@@ -78,7 +80,7 @@ func (api *API) poll(c *gin.Context, h host, message bool, keys []string, wait t
 	}
 	watch := api.Waits.WatchWaits(run.ThreadID)
 	defer watch.Close()
-	var inbox []event.InboxRun
+	var inbox []reads.InboxRun
 	var ended []string
 	err = api.Live.Poll(c, watch, wait, func() (bool, error) {
 		_, err := api.heldRun(ctx, h)

@@ -15,7 +15,7 @@ import "slices"
 //   - Python cancels its task, and JavaScript and Go cancel a wait. The step gets a record of the cancel, and never returns.
 //   - Go cancels the context of a function. The step fails, and its record has cancelledAfter.
 //
-// All of this needs [event.RetryNote.ByCancel]. Without it, each cancel counts as a failure at the position of its record.
+// All of this needs [retries.Note.ByCancel]. Without it, each cancel counts as a failure at the position of its record.
 
 // applyWithCancels updates the step with its next record, as [stepCall.apply] does, and also tracks cancels.
 func (c *stepCall) applyWithCancels(rec *retryRecord, position int) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -22,7 +23,7 @@ type mergedStep struct {
 }
 
 // render reads the content of the steps' records, and returns the steps as hosts get them.
-func render(log Log, steps []*step, kept keptOutcomes) (out event.EarlierSteps, err error) {
+func render(log Log, steps []*step, kept keptOutcomes) (out reads.EarlierSteps, err error) {
 	var x excerpt
 	merged := make([]mergedStep, len(steps))
 	for i, s := range steps {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 func TestAnExceptionThatNamesNoStep(t *testing.T) {
@@ -16,7 +17,7 @@ func TestAnExceptionThatNamesNoStep(t *testing.T) {
 		"the same from an older host":      {`{"failure":{"name":"TypeError","message":"e:a"}}`, "b"},
 		"the own error of a saga":          {`{"failure":{"name":"OrderFailed","message":"no"},"by":[]}`, "b"},
 	} {
-		note := event.RetryNote{ByCause: true, ByCancel: true}
+		note := retries.Note{ByCause: true, ByCancel: true}
 		log, chain, _ := failedRuns(note, slices.Concat(handled, []string{c.thrown}))
 		_, _, err := PlanRetry(log, chain, "next", note)
 		if refusal, _ := errors.AsType[*event.NotRetryable](err); (err != nil) != (c.laterStep != "") || refusal != nil && refusal.Step != c.laterStep {

@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // retry_test.go explains the words.
 
-var presentRules = event.RetryNote{ByCause: true, ByCancel: true, Forced: true}
+var presentRules = retries.Note{ByCause: true, ByCancel: true, Forced: true}
 
 func TestACancelIsUndoneWithItsCause(t *testing.T) {
 	t.Parallel()

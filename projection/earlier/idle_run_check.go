@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -53,7 +54,7 @@ func isPreparation(name string) bool {
 //   - unfinished has the steps for which the retry gets no stored outcome.
 //   - returnedNull has the steps that have returned null. A step does so when it creates a deferred child, which is a run that
 //     starts only after the end of its caller.
-func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinished, returnedNull []string, err error) {
+func StepsThatNeedChildren(log Log, chain []*Run, note retries.Note) (unfinished, returnedNull []string, err error) {
 	history, err := readChain(log, chain, note)
 	if err != nil {
 		return nil, nil, err

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -20,7 +21,7 @@ func withRenewedExpiry(content []byte, writtenAt, retriedAt event.Time) []byte {
 	// rewritten calls a function for each field of an object, and gives the field the value that it returns. renew is that
 	// function for a note: it changes only the field "interrupt".
 	renew := func(name string, interrupt []byte) []byte {
-		expiresAt := event.TermsOf(interrupt).ExpiresAt
+		expiresAt := interrupts.TermsOf(interrupt).ExpiresAt
 		if name != "interrupt" || expiresAt <= writtenAt || expiresAt > retriedAt {
 			return interrupt
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -72,7 +73,7 @@ func findKeptOutcomes(log Log, history *interruptHistory, journals []*journal, r
 	journals = slices.DeleteFunc(slices.Clone(journals), func(j *journal) bool { return !j.isReplayed })
 	kept.records = map[eventRef]bool{}
 	for _, chain := range chainsOf(journals) {
-		left, err := readChain(log, chain, event.RetryNote{ByCause: true, ByCancel: true})
+		left, err := readChain(log, chain, retries.Note{ByCause: true, ByCancel: true})
 		if err != nil {
 			return kept, err
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/event/scan"
 )
 
@@ -21,7 +22,7 @@ import (
 // PlanRetry returns what the RUN_STARTED of a new retry needs. id is the retry's run id, and note has its options. causes are
 // the steps whose failures have ended the last run, or that its timeout has cut off. If the retry would repeat effects or could
 // not work, the error is an *[event.NotRetryable].
-func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (plan event.RetryPlan, causes []string, err error) {
+func PlanRetry(log Log, chain []*Run, id event.RunID, note retries.Note) (plan retries.Plan, causes []string, err error) {
 	history, err := readChainToPlan(log, chain, note)
 	if err != nil {
 		return plan, nil, err
@@ -42,7 +43,7 @@ func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (pla
 }
 
 // readChainToPlan is [readChain] for a retry that does not exist yet. It also checks that the records are not too large for a host.
-func readChainToPlan(log Log, chain []*Run, note event.RetryNote) (*chainHistory, error) {
+func readChainToPlan(log Log, chain []*Run, note retries.Note) (*chainHistory, error) {
 	history, err := readChain(log, chain, note)
 	// A host gets an event once for each use, so it can get twice the bytes of the chain. Above half the limit, read what it would
 	// get, only to see whether that fails.
@@ -56,11 +57,11 @@ func readChainToPlan(log Log, chain []*Run, note event.RetryNote) (*chainHistory
 }
 
 // leftover returns the messages and tool calls of the last failed run that transcripts leave out.
-func (history *chainHistory) leftover() event.Leftover {
+func (history *chainHistory) leftover() retries.Leftover {
 	if !history.hasSteps { // the agent writes all its messages again
-		return event.Leftover{Messages: sortedIDs(history.output.messages)}
+		return retries.Leftover{Messages: sortedIDs(history.output.messages)}
 	}
-	return event.Leftover{Messages: sortedIDs(history.output.openMessages), Calls: sortedIDs(history.output.openCalls)}
+	return retries.Leftover{Messages: sortedIDs(history.output.openMessages), Calls: sortedIDs(history.output.openCalls)}
 }
 
 // inputOfRetry returns the input for the RUN_STARTED of the retry id: that of the chain's first run, with the ids of the retry

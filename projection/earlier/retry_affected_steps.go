@@ -1,6 +1,6 @@
 package earlier
 
-import "github.com/runlog/runlog/event"
+import "github.com/runlog/runlog/event/retries"
 
 // A retry runs some failed steps again, and keeps the failures that the program has handled. Whether it has handled one is sometimes
 // a guess, which the user can override with the option retryKept. This file lists the names of the affected steps, for the user and for
@@ -18,13 +18,13 @@ import "github.com/runlog/runlog/event"
 
 // undoReport says what a retry does with the steps that did not succeed.
 type undoReport struct {
-	continued  []string          // the steps that run again, or go on
-	raceLosers []string          // the steps without an outcome that have lost a race, or may have
-	doubts     event.RetryDoubts // the steps that stay only by a guess
+	continued  []string       // the steps that run again, or go on
+	raceLosers []string       // the steps without an outcome that have lost a race, or may have
+	doubts     retries.Doubts // the steps that stay only by a guess
 }
 
 // addScope adds the steps that one function has called: the agent, or the function of a step. note has the retry's options.
-func (r *undoReport) addScope(s *scope, reruns *reruns, note event.RetryNote) {
+func (r *undoReport) addScope(s *scope, reruns *reruns, note retries.Note) {
 	// The moment of the earliest failure that stays only by a guess.
 	firstGuess := reruns.firstKeptByGuess(s)
 	for _, step := range s.calls {

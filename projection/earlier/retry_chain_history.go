@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // A retry continues a failed run with its step records. A retry can fail too, so there is a "chain": the first failed run and its
@@ -11,7 +12,7 @@ import (
 //
 // For example, in run 1 "fetch" succeeds and "charge" fails. Its retry, run 2, gets these records without the failure: that one is
 // "undone". In run 2, "charge" succeeds and "ship" fails. Run 3 gets the records of both runs, without both failures. The log does
-// not say what run 2 got, so that is decided again here, with the options and rules of run 2: its "note" ([event.RetryNote]).
+// not say what run 2 got, so that is decided again here, with the options and rules of run 2: its "note" ([retries.Note]).
 
 // chainHistory is what a chain of failed runs has left for its retry.
 type chainHistory struct {
@@ -27,12 +28,12 @@ type chainHistory struct {
 
 	// These describe the run that was read last, and the retry that follows it.
 	output     runOutput
-	thrown     *exception      // what its agent has thrown, or nil
-	failure    scopeFailure    // the steps that have ended its agent
-	knowsCause bool            // the exception names these steps, so they are no guess
-	note       event.RetryNote // of the retry
-	plan       undoPlan        // what a normal retry undoes
-	cut        Cut             // what a retry from a chosen step drops
+	thrown     *exception   // what its agent has thrown, or nil
+	failure    scopeFailure // the steps that have ended its agent
+	knowsCause bool         // the exception names these steps, so they are no guess
+	note       retries.Note // of the retry
+	plan       undoPlan     // what a normal retry undoes
+	cut        Cut          // what a retry from a chosen step drops
 }
 
 // readChainOfRetry is readChain for a retry that exists.
@@ -45,7 +46,7 @@ func readChainOfRetry(log Log, chain []*Run, retry *Run) (*chainHistory, error) 
 }
 
 // readChain returns what the chain has left for its next retry, which has nextNote.
-func readChain(log Log, chain []*Run, nextNote event.RetryNote) (_ *chainHistory, err error) {
+func readChain(log Log, chain []*Run, nextNote retries.Note) (_ *chainHistory, err error) {
 	history := &chainHistory{calls: map[string]bool{}, results: map[string]bool{}, timeline: newTimeline()}
 	for i, r := range chain {
 		isFirst, isLast := i == 0, i == len(chain)-1
@@ -72,9 +73,9 @@ func readChain(log Log, chain []*Run, nextNote event.RetryNote) (_ *chainHistory
 }
 
 // readNote returns the note in the first event of a retry.
-func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
+func readNote(log Log, retry *Run) (note retries.Note, err error) {
 	err = log.Read(retry, 0, func(e event.Record) bool {
-		note = event.RetryNoteOf(e.Raw)
+		note = retries.NoteOf(e.Raw)
 		return false
 	})
 	note.Forced = retry.Forced // the stored note lacks this option

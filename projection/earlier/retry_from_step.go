@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // A user can retry a failed run from a chosen step, so that this step and all later ones run again. The "cut" is the position of
@@ -26,17 +27,17 @@ type Cut struct {
 	LaterStep string
 
 	// leftover has the ids of the messages and tool calls that the retry removes from the transcript.
-	leftover event.Leftover
+	leftover retries.Leftover
 }
 
 // PlanCut is [PlanRetry] for a retry from the step note.From. Its caller must check two things: none of [Cut.Steps] may have a child run,
 // and the retry must be forced if [Cut.LaterStep] is set.
-func PlanCut(log Log, chain []*Run, id event.RunID, note event.RetryNote) (event.RetryPlan, Cut, error) {
+func PlanCut(log Log, chain []*Run, id event.RunID, note retries.Note) (retries.Plan, Cut, error) {
 	history, err := readChainToPlan(log, chain, note)
 	if err != nil {
-		return event.RetryPlan{}, Cut{}, err
+		return retries.Plan{}, Cut{}, err
 	}
-	return event.RetryPlan{Input: history.inputOfRetry(id, chain[len(chain)-1].ID), Leftover: history.cut.leftover}, history.cut, nil
+	return retries.Plan{Input: history.inputOfRetry(id, chain[len(chain)-1].ID), Leftover: history.cut.leftover}, history.cut, nil
 }
 
 // CanCutAt reports whether a name is that of a top-level step of the agent itself. It must not be inside another step, or be
@@ -56,7 +57,7 @@ func (history *chainHistory) rewindToCut(resumes bool) error {
 	}
 	history.plan = undoPlan{} // it was that of the retry before this one
 	history.cut = describeCut(from, records[cut:])
-	history.cut.leftover = event.Leftover{Messages: history.withdrawMessages(cut), Calls: history.withdrawCalls(cut)}
+	history.cut.leftover = retries.Leftover{Messages: history.withdrawMessages(cut), Calls: history.withdrawCalls(cut)}
 	history.records = history.timeline.rewind(cut)
 	history.restoreResults()
 	return nil

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // cutRuns is failedRuns with one word of froms for each retry. A - is a plain one.
 func cutRuns(words, froms string) (log memoryLog, chain []*Run, retry *Run) {
-	log, chain, retry = failedRuns(event.RetryNote{ByCause: true}, runsOf(words)...)
+	log, chain, retry = failedRuns(retries.Note{ByCause: true}, runsOf(words)...)
 	retries := append(chain[1:], retry)
 	for i, from := range strings.Fields(froms) {
 		if from != "-" {
@@ -53,7 +54,7 @@ func TestObstaclesOfACut(t *testing.T) {
 		{"+a =a =%graph#1", "a", "cannot_undo"},
 	} {
 		log, chain, _ := cutRuns(c.failed, "")
-		_, cut, err := PlanCut(log, chain, "retry", event.RetryNote{From: c.from})
+		_, cut, err := PlanCut(log, chain, "retry", retries.Note{From: c.from})
 		got := cut.LaterStep
 		if refusal, refused := errors.AsType[*event.NotRetryable](err); refused {
 			got, err = string(refusal.Reason), nil

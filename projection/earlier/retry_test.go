@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // In these tests a record is a word: +a begins the step a, +a:0 does so after no result, >a does so after its scope has thrown,
@@ -46,9 +47,9 @@ func recordOf(word string) string {
 }
 
 // failedRuns returns a chain and its retry. All runs but the first have that note.
-func failedRuns(note event.RetryNote, runs ...[]string) (log memoryLog, chain []*Run, retry *Run) {
+func failedRuns(note retries.Note, runs ...[]string) (log memoryLog, chain []*Run, retry *Run) {
 	log = memoryLog{}
-	metadata, _ := json.Marshal(map[string]event.RetryNote{event.RetryKey: note})
+	metadata, _ := json.Marshal(map[string]retries.Note{retries.Key: note})
 	for _, contents := range append(runs, nil) {
 		r := &Run{ID: "first", Status: event.StatusFailed, Forced: note.Forced, Tail: event.Offset(1 + len(contents))}
 		log[r] = []string{`{"type":"RUN_STARTED","metadata":` + string(metadata) + `}`}
@@ -112,7 +113,7 @@ func TestWhatARetryTriesAgain(t *testing.T) {
 		"a retry of a retry":             {"+a !a +b !b | +a =a +b !b +c !c", "+a ?+b +a =a +b ?+c"},
 		"handled only in the retry":      {"+a !a +b !b | +a !a +b =b +c !c", "+a ?+b +a !a +b =b +c"},
 	} {
-		for _, note := range []event.RetryNote{{}, {ByCause: true}, {ByCause: true, ByCancel: true}} {
+		for _, note := range []retries.Note{{}, {ByCause: true}, {ByCause: true, ByCancel: true}} {
 			log, chain, retry := failedRuns(note, runsOf(c.failed)...)
 			checkRetried(t, name, c.want, log, chain, retry)
 		}
@@ -156,9 +157,9 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 		"a loser that is awaited later":  {"+a @t .t +b =b !a ^x<a", "", "+a @t .t +b =b"},
 	} {
 		for _, byCancel := range []bool{false, true} {
-			log, chain, retry := failedRuns(event.RetryNote{ByCause: true, ByCancel: byCancel, Forced: true}, runsOf(c.failed)...)
+			log, chain, retry := failedRuns(retries.Note{ByCause: true, ByCancel: byCancel, Forced: true}, runsOf(c.failed)...)
 			checkRetried(t, name, c.want, log, chain, retry)
-			_, _, err := PlanRetry(log, chain, "next", event.RetryNote{ByCause: true, ByCancel: byCancel})
+			_, _, err := PlanRetry(log, chain, "next", retries.Note{ByCause: true, ByCancel: byCancel})
 			if refusal, _ := errors.AsType[*event.NotRetryable](err); (err != nil) != (c.laterStep != "") || refusal != nil && refusal.Step != c.laterStep {
 				t.Errorf("%s: the plan has the error %v, but the later step is %q", name, err, c.laterStep)
 			}
@@ -169,16 +170,16 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 // A retry that an older version has created gets the same records after an upgrade.
 func TestOlderRetriesKeepTheirRecords(t *testing.T) {
 	t.Parallel()
-	log, chain, retry := failedRuns(event.RetryNote{}, runsOf("+a @t !a >c =c ^x<a")...)
+	log, chain, retry := failedRuns(retries.Note{}, runsOf("+a @t !a >c =c ^x<a")...)
 	checkRetried(t, "older", "+a @t !a >c =c", log, chain, retry)
 
-	log, chain, retry = failedRuns(event.RetryNote{ByCause: true}, runsOf("+a +b @t .t +c !a ~b:2 ~c:2 ^x<a")...)
+	log, chain, retry = failedRuns(retries.Note{ByCause: true}, runsOf("+a +b @t .t +c !a ~b:2 ~c:2 ^x<a")...)
 	checkRetried(t, "before level 16", "+a +b @t .t +c ~b:2", log, chain, retry)
 }
 
 func TestALostRunKeepsItsSleep(t *testing.T) {
 	t.Parallel()
-	log, chain, retry := failedRuns(event.RetryNote{ByCause: true}, runsOf("@t")...)
+	log, chain, retry := failedRuns(retries.Note{ByCause: true}, runsOf("@t")...)
 	chain[0].HostsDied = true
 	checkRetried(t, "lost", "@t", log, chain, retry)
 	chain[0].TimedOut = true
@@ -187,7 +188,7 @@ func TestALostRunKeepsItsSleep(t *testing.T) {
 
 func TestACallThatHasLostARaceIsNotContinued(t *testing.T) {
 	t.Parallel()
-	log, chain, retry := failedRuns(event.RetryNote{ByCause: true}, runsOf("+a @t .t +b +c !b ^x<b")...)
+	log, chain, retry := failedRuns(retries.Note{ByCause: true}, runsOf("+a @t .t +b +c !b ^x<b")...)
 	got, err := Outrun(log, chain, retry)
 	if err != nil || !slices.Equal(got, []string{"a"}) {
 		t.Errorf("got %v and %v", got, err)
@@ -212,8 +213,8 @@ func TestAStepKeepsTheKeyOfAnEarlierRun(t *testing.T) {
 func TestARetryThatCouldNotGetItsRecordsIsRejected(t *testing.T) {
 	t.Parallel()
 	page := `{"step":"page","value":"` + strings.Repeat("x", MaxBytes/8) + `"}`
-	log, chain, _ := failedRuns(event.RetryNote{}, slices.Repeat([]string{page}, 8))
-	_, _, err := PlanRetry(log, chain, "next", event.RetryNote{Forced: true})
+	log, chain, _ := failedRuns(retries.Note{}, slices.Repeat([]string{page}, 8))
+	_, _, err := PlanRetry(log, chain, "next", retries.Note{Forced: true})
 	if refusal, _ := errors.AsType[*event.NotRetryable](err); refusal == nil || refusal.Reason != event.RetryTooLarge {
 		t.Errorf("got %v", err)
 	}
@@ -236,7 +237,7 @@ func FuzzRetried(f *testing.F) {
 				finished++
 			}
 		}
-		steps, err := Retried(failedRuns(event.RetryNote{ByCause: true, ByCancel: true, Forced: true}, []string{a, b}, []string{c}))
+		steps, err := Retried(failedRuns(retries.Note{ByCause: true, ByCancel: true, Forced: true}, []string{a, b}, []string{c}))
 		for _, r := range steps.Records {
 			var fields map[string]any
 			if json.Unmarshal(r.Event, &fields) != nil || fields["usage"] != nil {
@@ -255,11 +256,11 @@ func FuzzRetried(f *testing.F) {
 // All events of this run have the time of its end.
 func TestAMessageThatBeginsAtTheTimeoutIsWithdrawn(t *testing.T) {
 	t.Parallel()
-	log, chain, _ := failedRuns(event.RetryNote{ByCause: true}, runsOf("+a")...)
+	log, chain, _ := failedRuns(retries.Note{ByCause: true}, runsOf("+a")...)
 	r := chain[0]
 	log[r] = append(log[r], `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TEXT_MESSAGE_END","messageId":"m"}`)
 	r.TimedOut, r.Tail = true, r.Tail+2
-	plan, _, err := PlanRetry(log, chain, "next", event.RetryNote{ByCause: true})
+	plan, _, err := PlanRetry(log, chain, "next", retries.Note{ByCause: true})
 	if got := fmt.Sprint(plan.Leftover.Messages); err != nil || got != "[m]" {
 		t.Errorf("the retry withdraws %s: %v", got, err)
 	}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // A retry replays the step records of the failed runs. To "undo" a record means to leave it out, so that its step runs again. This file
@@ -20,8 +20,8 @@ import (
 
 // undoPlan marks the records of failed runs as undone or optional.
 type undoPlan struct {
-	note       event.RetryNote // of the retry. ByCause is false if that is from before [command.LevelEndings]
-	lackedHost bool            // the run has ended only because it had no host
+	note       retries.Note // of the retry. ByCause is false if that is from before [command.LevelEndings]
+	lackedHost bool         // the run has ended only because it had no host
 	report     undoReport
 }
 

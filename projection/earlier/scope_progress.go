@@ -3,7 +3,7 @@ package earlier
 import (
 	"slices"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 )
 
 // Before a retry runs a failed step again, it must know whether the program has gone on without that step. This file collects the
@@ -17,8 +17,8 @@ import (
 
 // scopeProgress is what the function of a scope has done after the ends of its steps.
 type scopeProgress struct {
-	note   event.RetryNote // says which rules apply. A retry that an older version has created lacks ByCancel, or ByCause too
-	causes []*stepCall     // the steps whose failures have ended the function, the earliest first
+	note   retries.Note // says which rules apply. A retry that an older version has created lacks ByCancel, or ByCause too
+	causes []*stepCall  // the steps whose failures have ended the function, the earliest first
 
 	lastCall         moment // the latest call before the function's end
 	lastFinishedCall moment // the latest call that has led to a finished step
@@ -31,7 +31,7 @@ type scopeProgress struct {
 }
 
 // progressOf collects what the function of s has done.
-func progressOf(s *scope, causes []*stepCall, note event.RetryNote) *scopeProgress {
+func progressOf(s *scope, causes []*stepCall, note retries.Note) *scopeProgress {
 	p := &scopeProgress{
 		note: note, causes: causes, ranInParallel: s.overlappingSteps(),
 		followedByCall: map[*stepCall]bool{}, followedByCancel: map[*stepCall]bool{},

@@ -1,6 +1,6 @@
 package earlier
 
-import "github.com/runlog/runlog/event"
+import "github.com/runlog/runlog/event/retries"
 
 // To decide which steps a retry runs again, runlog must know how the steps of the failed runs were nested, and in which order they were
 // called and ended. This file builds that tree from the flat list of step records.
@@ -18,7 +18,7 @@ type scope struct {
 // agentScope builds the tree, and returns its top scope. note says which rules the retry follows. They have grown twice, and a
 // retry keeps those with which it was created. With ByCause, the step whose failure has made the agent throw always runs again.
 // With ByCancel, the retry also looks at which steps the program has cancelled, and which have lost a race.
-func agentScope(records []*retryRecord, note event.RetryNote) *scope {
+func agentScope(records []*retryRecord, note retries.Note) *scope {
 	agent := &scope{}
 	losses := map[*stepCall]raceLoss{}
 	for position, rec := range records {

@@ -29,7 +29,7 @@ type stepCall struct {
 	hasFinishedStep bool           // it or a step inside it has finished
 	inherited       bool           // it is a tool that has failed in an earlier attempt of its scope: see resetForAttempt
 
-	// These are set only if the retry has [event.RetryNote.ByCancel], and so looks at cancels and races. cancelled_steps.go
+	// These are set only if the retry has [retries.Note.ByCancel], and so looks at cancels and races. cancelled_steps.go
 	// sets the first two, and scope_tree.go the others.
 	cancel         *retryRecord // the record that says that the program has cancelled it
 	cancelledAfter *stepCall    // the step whose outcome the function had got last before the cancel, or nil

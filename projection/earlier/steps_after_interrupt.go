@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -65,28 +66,28 @@ type Log interface {
 // present. They may begin after a completed run, if no interrupt of an older run was open when present started.
 //
 // If the result would be larger than [MaxBytes], the error is an *[event.TooLarge].
-func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
+func Find(log Log, runs []*Run, present *Run) (reads.EarlierSteps, error) {
 	history, err := readInterruptHistory(log, runs, present)
 	if err != nil {
-		return event.EarlierSteps{}, err
+		return reads.EarlierSteps{}, err
 	}
 	// A journal has the step records of one run.
 	var journals []*journal
 	for _, r := range history.runsSinceInterrupts() {
 		j, err := readJournal(log, r)
 		if err != nil {
-			return event.EarlierSteps{}, err
+			return reads.EarlierSteps{}, err
 		}
 		journals = append(journals, j)
 	}
 	history.markReplayed(journals)
 	steps, err := findTools(log, history, journals)
 	if err != nil {
-		return event.EarlierSteps{}, err
+		return reads.EarlierSteps{}, err
 	}
 	kept, err := findKeptOutcomes(log, history, journals, runs)
 	if err != nil {
-		return event.EarlierSteps{}, err
+		return reads.EarlierSteps{}, err
 	}
 	found, err := render(log, append(steps, findOtherSteps(history, journals)...), kept)
 	for _, j := range journals {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -27,7 +28,7 @@ func (l memoryLog) Transcript(*Run) (projection.Fold, error) {
 }
 
 // findAfter returns what a run continues after another run with the same decision has stored these records.
-func findAfter(records ...string) (event.EarlierSteps, error) {
+func findAfter(records ...string) (reads.EarlierSteps, error) {
 	const started = `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"ok","status":"resolved"}]}}`
 	asker := &Run{ID: "a", Status: event.StatusWaiting, Tail: 1}
 	failed := &Run{ID: "b", Follows: asker, Status: event.StatusLost, Resumes: true, Tail: event.Offset(1 + len(records))}

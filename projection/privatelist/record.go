@@ -23,7 +23,7 @@ type Record struct {
 	Keep     []Range     `json:"keep"`
 	Saves    int         `json:"saves"`    // how often the run had saved outside steps
 	Partial  bool        `json:"partial"`  // the run has begun with a list that lacked items
-	NeedsRun event.RunID `json:"needsRun"` // the oldest run on which the list can build: see [event.NeededRun]
+	NeedsRun event.RunID `json:"needsRun"` // the oldest run on which the list can build: see neededRun in fsm/internal/rules
 }
 
 // Range is the index of a first item, and the index after the last one.

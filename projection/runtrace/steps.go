@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/internal/traceparent"
 )
@@ -276,7 +277,7 @@ func (b *Builder) setOpenOutcome(s *Span, st *step, n int) string {
 
 // CallSpans finds the steps of a run that can have called children. The zero value has no records.
 type CallSpans struct {
-	spans map[event.CallID]traceparent.SpanID
+	spans map[childrun.CallID]traceparent.SpanID
 }
 
 // Add reads the next step record of a run.
@@ -286,17 +287,17 @@ func (c *CallSpans) Add(run event.Run, r event.Record) {
 		return
 	}
 	if c.spans == nil {
-		c.spans = map[event.CallID]traceparent.SpanID{}
+		c.spans = map[childrun.CallID]traceparent.SpanID{}
 	}
 	// A child's call id is a hash of the step's key. The key comes from the first run, so that it stays the same in a retry.
-	call := event.CallOf(event.StepKey(cmp.Or(run.FirstRunID, run.RunID), name))
+	call := childrun.CallOf(event.StepKey(cmp.Or(run.FirstRunID, run.RunID), name))
 	if _, known := c.spans[call]; !known {
 		c.spans[call] = traceparent.OfAttempt(string(run.RunID), uint64(r.Epoch), name, 1)
 	}
 }
 
 // Of returns the span of the step that has made a call.
-func (c *CallSpans) Of(call event.CallID) (span traceparent.SpanID, ok bool) {
+func (c *CallSpans) Of(call childrun.CallID) (span traceparent.SpanID, ok bool) {
 	span, ok = c.spans[call]
 	return span, ok
 }

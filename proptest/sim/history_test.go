@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/proptest/sim/program"
 )
 
@@ -169,7 +170,7 @@ func (r *run) count(kind event.ChangeKind) int {
 	return len(where(r.changes, func(c change) bool { return c.Change.Change == kind }))
 }
 
-func (r *run) isChild() bool { return event.IsCallThread(r.thread) }
+func (r *run) isChild() bool { return childrun.IsCallThread(r.thread) }
 
 // stay is one call of the agent: the work of a host on a run at one epoch.
 type stay struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -31,7 +32,7 @@ func (s *stage) enterFor(agent event.AgentName, most int) *Waiter {
 // call creates a child, and returns its id.
 func (s *stage) call(caller event.RunID, key string, d command.Dispatch) event.RunID {
 	d.Caller = caller
-	child := event.RunID(event.CallOf(key).Thread(event.ThreadID(caller)))
+	child := event.RunID(childrun.CallOf(key).Thread(event.ThreadID(caller)))
 	s.offer(child, &d)
 	return child
 }

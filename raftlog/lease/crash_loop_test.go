@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -115,7 +116,7 @@ func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	seconds := rapid.Map(rapid.IntRange(1, 100), func(n int) time.Duration { return time.Duration(n) * time.Second })
-	child := event.RunID(event.CallOf("k").Thread("caller"))
+	child := event.RunID(childrun.CallOf("k").Thread("caller"))
 	rapid.Check(t, func(t *rapid.T) {
 		h, poison := newOneHost(), rapid.SampledFrom([]event.RunID{child, "caller"}).Draw(t, "poison")
 		runs := rapid.Permutation([]event.RunID{child, "caller", "a", "b", "c"}).Draw(t, "order")

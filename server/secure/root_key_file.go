@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // The format of root.pub. A root key is an access key that nodes know from this file instead of from the replicated
 // state.
 
 // RootKeyLine returns the line of root.pub for a root key.
-func RootKeyLine(key event.AccessKey) string {
+func RootKeyLine(key accesskey.Key) string {
 	public := key.Public()
 	return string(key.ID) + " " + base64.RawURLEncoding.EncodeToString(public[:])
 }
@@ -31,7 +31,7 @@ func parseRootKeys(file string) (map[string]ed25519.PublicKey, error) {
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
 			continue
 		}
-		if len(fields) != 2 || !event.CheckKeyID(fields[0]) {
+		if len(fields) != 2 || !accesskey.CheckID(fields[0]) {
 			return nil, fmt.Errorf("line %d is not \"<id> <public half>\"", n)
 		}
 		public, err := base64.RawURLEncoding.Strict().DecodeString(strings.TrimRight(fields[1], "="))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/projection/runtrace"
 )
@@ -23,9 +24,9 @@ import (
 // State is the part of a node's own state from which runs are exported. fsm.Machine implements it.
 type State interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error)
+	Changes(ctx context.Context, from event.Offset, most int) (reads.ChangePage, error)
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error)
 	// Asker returns the run that has raised the interrupt, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 	Clock() command.Clock

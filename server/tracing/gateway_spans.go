@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -94,7 +95,7 @@ type tracedThreads struct {
 type threadSource = gateway.Threads
 
 // ThreadRecords implements gateway.Threads.
-func (r tracedThreads) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
+func (r tracedThreads) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (reads.ThreadRecordPage, error) {
 	began := time.Now()
 	page, err := r.threadSource.ThreadRecords(ctx, id, after, maxRecords, maxBytes)
 	if err == nil {

@@ -8,7 +8,9 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/traceparent"
 	"github.com/runlog/runlog/projection/runtrace"
 )
@@ -118,12 +120,12 @@ func (r *runReader) continued(ctx context.Context, run *event.Run, interruptID s
 
 // callingStep returns the span of the step that has called a child. A call through the API alone has no step.
 func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span traceparent.SpanID, ok bool) {
-	if child.CallerRunID == "" || !event.IsCallThread(child.ThreadID) {
+	if child.CallerRunID == "" || !childrun.IsCallThread(child.ThreadID) {
 		return span, false
 	}
 	// The thread of a child is the caller's thread, a slash, and the id of the call in hex.
-	var call event.CallID
-	_, _ = hex.Decode(call[:], []byte(child.ThreadID[len(event.CallerThread(child.ThreadID))+1:])) // IsCallThread has checked it
+	var call childrun.CallID
+	_, _ = hex.Decode(call[:], []byte(child.ThreadID[len(childrun.CallerThread(child.ThreadID))+1:])) // IsCallThread has checked it
 	c := r.callers[child.CallerRunID]
 	if c == nil {
 		if len(r.callers) == maxCallers {
@@ -135,7 +137,7 @@ func (r *runReader) callingStep(ctx context.Context, child *event.Run) (span tra
 	run, err := r.state.RunHead(ctx, child.CallerRunID)
 	// Read more step records of the caller until one names the call, or there are no more.
 	for span, ok = c.Of(call); !ok && err == nil && c.next < run.Tail; span, ok = c.Of(call) {
-		var page event.StepRecordPage
+		var page reads.StepRecordPage
 		if page, err = r.state.StepRecords(ctx, run.RunID, c.next, pageRecords, pageBytes); err == nil {
 			for _, record := range page.Records {
 				c.Add(run, record)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -18,8 +19,8 @@ type joined struct {
 // only what a strict run accepts.
 func join(events []json.RawMessage, most int, strict bool) joined {
 	var j joined
-	var rules event.Rules
-	var at event.Progress
+	var rules grammar.Rules
+	var at grammar.Progress
 	var taken []json.RawMessage
 	for i, raw := range events {
 		e, err := event.ParseEvent(raw)
@@ -27,9 +28,9 @@ func join(events []json.RawMessage, most int, strict bool) joined {
 			return joined{Refused: err.Error()}
 		}
 		if i == 0 { // the first event names the run
-			rules = event.Rules{Strict: true, Run: e.Header.RunID, Thread: e.Header.ThreadID, Reuse: true}
+			rules = grammar.Rules{Strict: true, Run: e.Header.RunID, Thread: e.Header.ThreadID, Reuse: true}
 		}
-		walk := event.NewWalk(at, rules)
+		walk := grammar.NewWalk(at, rules)
 		if reason := walk.Take(&e.Header); reason != "" && strict {
 			continue
 		} else if reason != "" && j.Refused == "" {

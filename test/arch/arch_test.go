@@ -17,6 +17,11 @@ const module = "github.com/runlog/runlog/"
 // engine has the folders of a node, from the binary down to the vocabulary. Each imports only those after it.
 var engine = []string{"cmd", "server", "gateway", "raftlog", "fsm", "projection", "event"}
 
+// nodeFolders are the parts of event that only nodes and the binary need.
+var nodeFolders = []string{
+	"event/accesskey", "event/childrun", "event/command", "event/grammar", "event/imports", "event/interrupts", "event/reads", "event/retries",
+}
+
 // ours says which packages of this module a folder's shipped code may import. A folder that is
 // not listed has the rules of the folder above it, or may import none. The packages in internal, except test, import only each other.
 var ours = map[string][]string{
@@ -50,33 +55,40 @@ var parts = map[string][]string{
 	"client/internal/inflight":  {},
 	"client/internal/ssereader": {"event"},
 
-	"event/alignment": {"event", "event/scan"},
-	"event/command":   {"event", "event/encoding", "event/scan", "internal/rawjson"},
-	"event/encoding":  {},
-	"event/slots":     {"event", "event/command"},
-	"event/scan":      {},
+	"event/accesskey":  {"event", "event/command"},
+	"event/alignment":  {"event", "event/grammar", "event/scan"},
+	"event/childrun":   {"event", "event/scan"},
+	"event/command":    {"event", "event/childrun", "event/encoding", "event/scan", "internal/rawjson"},
+	"event/encoding":   {},
+	"event/grammar":    {"event", "event/scan"},
+	"event/imports":    {"event"},
+	"event/interrupts": {"event", "event/scan"},
+	"event/reads":      {"event"},
+	"event/retries":    {"event", "event/scan"},
+	"event/slots":      {"event", "event/childrun", "event/command"},
+	"event/scan":       {},
 
 	"projection/export":  {"event", "event/scan"},
-	"projection/earlier": {"event", "internal/rawjson", "event/scan", "projection", "projection/failedstep"},
+	"projection/earlier": {"event", "event/interrupts", "event/reads", "event/retries", "event/scan", "internal/rawjson", "projection", "projection/failedstep"},
 
 	"projection/failedstep": {"event", "event/scan"},
 
 	"projection/privatelist": {"event", "event/scan"},
 
-	"projection/runtrace": {"event", "event/scan", "projection", "projection/spending", "internal/traceparent"},
+	"projection/runtrace": {"event", "event/childrun", "event/scan", "projection", "projection/spending", "internal/traceparent"},
 	"projection/spending": {"event", "event/encoding", "event/scan", "internal/modelcall"},
 	"projection/steptree": {"event", "event/scan", "projection/failedstep", "projection/spending"},
 
 	"fsm/badgerdb": {},
 	"fsm/index":    {"event", "event/command", "event/encoding", "projection/words", "internal/durable"},
 	"fsm/upkeep":   {"event", "event/command", "fsm/badgerdb", "fsm/stored"},
-	"fsm/stored":   {"event", "event/command", "event/encoding", "event/slots", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
+	"fsm/stored":   {"event", "event/childrun", "event/command", "event/encoding", "event/grammar", "event/interrupts", "event/reads", "event/slots", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
 
-	"fsm/internal/state":       {"event", "event/command", "fsm/badgerdb", "fsm/stored", "internal/memory"},
-	"fsm/internal/rules":       {"event", "event/command", "event/scan", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
-	"fsm/internal/read":        {"event", "event/command", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
-	"fsm/internal/project":     {"event", "event/command", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
-	"fsm/internal/search":      {"event", "event/command", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
+	"fsm/internal/state":       {"event", "event/childrun", "event/command", "event/grammar", "event/interrupts", "event/retries", "fsm/badgerdb", "fsm/stored", "internal/memory"},
+	"fsm/internal/rules":       {"event", "event/childrun", "event/command", "event/grammar", "event/interrupts", "event/retries", "event/scan", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
+	"fsm/internal/read":        {"event", "event/childrun", "event/command", "event/interrupts", "event/reads", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
+	"fsm/internal/project":     {"event", "event/childrun", "event/command", "event/grammar", "event/interrupts", "event/reads", "event/retries", "projection", "projection/earlier", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
+	"fsm/internal/search":      {"event", "event/childrun", "event/command", "event/imports", "event/reads", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "event/command", "fsm", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},
@@ -98,9 +110,9 @@ var parts = map[string][]string{
 	"cmd/runlog/internal/acphost/front":       {},
 	"cmd/runlog/internal/acphost/translation": {"event", "internal/jsonrpc", "internal/rawjson"},
 
-	"server/tracing": {"event", "event/command", "event/scan", "projection/runtrace", "gateway", "raftlog", "internal/traceparent"},
+	"server/tracing": {"event", "event/childrun", "event/command", "event/reads", "event/scan", "projection/runtrace", "gateway", "raftlog", "internal/traceparent"},
 
-	"server/secure/pki": {"event", "server/secure", "internal/durable"},
+	"server/secure/pki": {"event/accesskey", "server/secure", "internal/durable"},
 
 	"gateway/attachment": {"event", "event/scan", "gateway/request", "internal/memory"},
 	"gateway/known":      {},
@@ -108,28 +120,28 @@ var parts = map[string][]string{
 	"gateway/internal/createhint":  {"event"},
 	"gateway/internal/inspect":     {"gateway/request"},
 	"gateway/internal/manual":      {"docs", "js", "python"},
-	"gateway/internal/markdown":    {"event", "projection", "projection/export"},
-	"gateway/internal/review":      {"event", "event/command", "gateway/flow", "gateway/replica"},
+	"gateway/internal/markdown":    {"event", "event/reads", "projection", "projection/export"},
+	"gateway/internal/review":      {"event", "event/command", "event/interrupts", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":       {"gateway/response"},
-	"gateway/internal/hosthistory": {"event", "event/command", "projection", "gateway/access", "internal/memory"},
+	"gateway/internal/hosthistory": {"event", "event/command", "event/reads", "projection", "gateway/access", "internal/memory"},
 	"gateway/internal/summary":     {"event", "projection", "gateway/response", "gateway/request", "internal/memory"},
 
-	"gateway/response": {"event", "raftlog", "internal/rawjson"},
+	"gateway/response": {"event", "event/reads", "raftlog", "internal/rawjson"},
 	"gateway/flow":     {"gateway/response", "internal/remotewait", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
-	"gateway/request":  {"event", "event/command", "event/scan", "gateway/internal/names", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
-	"gateway/access":   {"event", "event/command", "internal/rawjson", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
-	"gateway/replica":  {"event", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/request":  {"event", "event/command", "event/interrupts", "event/scan", "gateway/internal/names", "gateway/response", "gateway/flow", "internal/remotewait", "internal/socket"},
+	"gateway/access":   {"event", "event/accesskey", "event/childrun", "event/command", "event/interrupts", "event/reads", "event/scan", "internal/rawjson", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
+	"gateway/replica":  {"event", "event/command", "event/reads", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/agents":   {"event", "event/command", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/appends":  {"event", "event/command", "event/scan", "gateway/internal/createhint", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/leases":   {"event", "event/command", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/replay":   {"event", "event/command", "gateway/internal/createhint", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/streams":  {"event", "event/command", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
-	"gateway/runs":     {"event", "event/command", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "internal/rawjson"},
-	"gateway/tail":     {"event", "event/command", "event/scan", "gateway/attachment", "projection", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
-	"gateway/threads":  {"event", "event/command", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/streams":  {"event", "event/command", "event/scan", "gateway/internal/createhint", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/runs":     {"event", "event/childrun", "event/command", "event/imports", "event/interrupts", "event/reads", "event/retries", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "internal/rawjson"},
+	"gateway/tail":     {"event", "event/childrun", "event/command", "event/reads", "event/scan", "gateway/attachment", "projection", "projection/privatelist", "projection/steptree", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/memory", "internal/rawjson", "internal/sse"},
+	"gateway/threads":  {"event", "event/childrun", "event/command", "event/reads", "gateway/internal/hosthistory", "gateway/internal/markdown", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},
 	"gateway/skip":     {"event", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
-	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/timetable"},
-	"gateway/admin":    {"event", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/search":   {"event", "event/reads", "projection/words", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/timetable"},
+	"gateway/admin":    {"event", "event/accesskey", "event/command", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
 	"gateway/web":      {"docs", "js", "python", "gateway/ui", "internal/version", "gateway/internal/manual", "gateway/access", "gateway/response", "gateway/request"},
 }
 
@@ -249,7 +261,7 @@ func checkFile(t *testing.T, folder, path string, used map[string]bool) error {
 			if strings.HasPrefix(folder, "internal/") { // no table can allow more
 				allowed = strings.HasPrefix(rest, "internal/") && !free(rest)
 			}
-			if rest == commandFolder && top(folder) == "client" { // programs get only package event
+			if slices.Contains(nodeFolders, rest) && top(folder) == "client" { // programs get only package event
 				allowed = false
 			}
 			if !allowed || importsUpwards(folder, rest) { // no table can allow that either

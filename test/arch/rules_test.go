@@ -4,18 +4,29 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const (
-	rulesFolder   = "fsm/internal/rules"
-	commandFolder = "event/command"
-)
+const rulesFolder = "fsm/internal/rules"
+
+// pureFolders are the parts of event that the rules and their state use.
+var pureFolders = []string{
+	"event/childrun", "event/command", "event/encoding", "event/grammar", "event/interrupts", "event/reads", "event/retries", "event/scan", "event/slots",
+}
+
+// calendarFile may import time, because it parses dates. It may use only calendarNames, which read no clock and no zone.
+const calendarFile = "event/interrupts/terms.go"
+
+var calendarNames = []string{"Date", "DateOnly", "Month", "Parse", "UTC"}
 
 // impurePackages give other results on another node. So do the packages below them.
-var impurePackages = []string{"time", "os", "math/rand", "crypto/rand", "hash/maphash", "net", "runtime", "syscall", module + "internal/sleep"}
+var impurePackages = []string{
+	"time", "os", "math/rand", "crypto/rand", "hash/maphash", "net", "runtime", "syscall", module + "internal/sleep", module + "event/accesskey",
+}
 
 // impureMethods are those of the state that read this node's clock or the archive.
 var impureMethods = []string{"Clock", "ClockLocked", "ClocksNow", "ReadBlocks"}
@@ -50,11 +61,11 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestCommandsArePure: Apply decodes commands and calls their methods, so they are as pure as the rules.
-func TestCommandsArePure(t *testing.T) {
+// TestCalledPackagesArePure: Apply calls the commands, the grammar and other parts of event, so they are as pure as the rules.
+func TestCalledPackagesArePure(t *testing.T) {
 	t.Parallel()
 	eachFile(t, func(folder, path string) error {
-		if folder != commandFolder || strings.HasSuffix(path, "_test.go") {
+		if !slices.Contains(pureFolders, folder) || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -67,12 +78,16 @@ func TestCommandsArePure(t *testing.T) {
 
 func checkPure(t *testing.T, path string, f *ast.File) {
 	t.Helper()
+	calendar := strings.HasSuffix(filepath.ToSlash(path), calendarFile)
 	for _, pkg := range impurePackages {
-		if imports(f, pkg) {
+		if imports(f, pkg) && (pkg != "time" || !calendar) {
 			t.Errorf("%s imports %s: put the value into the command", path, pkg)
 		}
 	}
 	for n := range ast.Preorder(f) {
+		if name, ok := n.(*ast.SelectorExpr); ok && calendar && types.ExprString(name.X) == "time" && !slices.Contains(calendarNames, name.Sel.Name) {
+			t.Errorf("%s uses time.%s, and may only compute dates", path, name.Sel.Name)
+		}
 		if call, ok := n.(*ast.CallExpr); ok {
 			if method, ok := call.Fun.(*ast.SelectorExpr); ok && slices.Contains(impureMethods, method.Sel.Name) {
 				t.Errorf("%s calls %s, whose result differs between nodes", path, method.Sel.Name)

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
@@ -43,7 +43,7 @@ func newSecureGroup(t *testing.T, n int) (*group, *pki) {
 }
 
 // jwt signs a ticket as a program without runlog's client would do it.
-func jwt(key event.AccessKey, alg, claims string) string {
+func jwt(key accesskey.Key, alg, claims string) string {
 	part := base64.RawURLEncoding.EncodeToString
 	signed := part(fmt.Appendf(nil, `{"alg":%q,"kid":%q}`, alg, key.ID)) + "." + part([]byte(claims))
 	var signature []byte
@@ -314,13 +314,13 @@ func checkFleet(v *visitor, root, x, k string) {
 // checkInvalid: a credential that is not valid gets 401 everywhere.
 func checkInvalid(v *visitor, root string, names *strings.Replacer) {
 	v.t.Helper()
-	key, err := event.ParseAccessKey(root)
+	key, err := accesskey.Parse(root)
 	if err != nil {
 		v.t.Fatal(err)
 	}
 	grant := names.Replace(`{"may":["read"],"thread":"acme:42"}`)
 	valid := jwt(key, "EdDSA", claims(time.Now(), grant))
-	other := event.NewAccessKey()
+	other := accesskey.New()
 	other.ID = key.ID
 	id := v.must(root, "POST /v1/keys", `{"name":"revoked","grants":[{"may":["read"],"prefix":"acme:"}]}`, "id")
 	revoked := v.must(root, "POST /v1/keys/"+id+"/rotate", `{"graceMs":0}`, "key")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 var link = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
@@ -180,7 +181,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("reference/limits.md does not say %q", row+value)
 		}
 	}
-	if event.MaxBatchEvents != 1000 || event.MaxOpenSpans != 1024 || event.MaxIDBytes != 256 {
+	if event.MaxBatchEvents != 1000 || grammar.MaxOpenSpans != 1024 || event.MaxIDBytes != 256 {
 		t.Error("a limit changed that reference/limits.md names")
 	}
 }

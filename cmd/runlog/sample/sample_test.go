@@ -7,12 +7,13 @@ import (
 
 	"github.com/runlog/runlog/cmd/runlog/sample"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // TestStrict: a strict run accepts the whole sample.
 func TestStrict(t *testing.T) {
 	t.Parallel()
-	w := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: sample.RunID, Thread: sample.ThreadID})
+	w := grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Run: sample.RunID, Thread: sample.ThreadID})
 	for i, e := range sample.Events() {
 		if reason := w.Take(&e.Header); reason != "" {
 			t.Fatalf("event %d: %s", i, reason)

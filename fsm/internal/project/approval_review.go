@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -106,7 +107,7 @@ func doubtfulApprovals(ctx context.Context, s *state.State, thread event.ThreadI
 		return 0, nil, err
 	}
 	var doubtful []approval
-	decisions := event.DecisionsOf(started.Raw)
+	decisions := interrupts.DecisionsOf(started.Raw)
 	for _, resume := range started.Header.Dialogue.Decisions {
 		// Of a stored interrupt, Asked is the id of the run that has raised it, and AskedBy is the stream id of that run.
 		switch i, err := t.Interrupt(resume.InterruptID); {
@@ -130,7 +131,7 @@ func doubtfulApprovals(ctx context.Context, s *state.State, thread event.ThreadI
 	return t.Review(), doubtful, nil
 }
 
-func (a *approval) addDoubts(decision event.Decision, parent event.RunID) {
+func (a *approval) addDoubts(decision interrupts.Decision, parent event.RunID) {
 	approves, denies := projection.ReadDecision(decision.Payload)
 	if denies {
 		return
@@ -185,19 +186,19 @@ func (rd *ProjectionReader) reviewOvertakenCalls(ctx context.Context, all []*sta
 	return nil
 }
 
-// reviewCalls checks that the later runs have not replaced the tool calls of interrupts. The last run of history has raised
-// these interrupts. A run that had an approval for the call may have changed it, because approvers can edit arguments.
-func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*state.RunRead, interrupts []string) error {
+// reviewCalls checks that the later runs have not replaced the tool calls of the interrupts with these ids. The last run of
+// history has raised them. A run that had an approval for the call may have changed it, because approvers can edit arguments.
+func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*state.RunRead, ids []string) error {
 	interrupted := history[len(history)-1]
 	// The terminal event of the interrupted run says which tool call each interrupt is about. Interrupts without a call need
 	// no review.
 	var calls map[string]string
 	err := interrupted.Each(ctx, interrupted.Run.Terminal, func(r event.Record) bool {
-		calls = event.CallsOfInterrupts(r.Raw)
+		calls = interrupts.CallsOfInterrupts(r.Raw)
 		return false
 	})
-	interrupts = slices.DeleteFunc(interrupts, func(id string) bool { return calls[id] == "" })
-	if err != nil || len(interrupts) == 0 {
+	ids = slices.DeleteFunc(ids, func(id string) bool { return calls[id] == "" })
+	if err != nil || len(ids) == 0 {
 		return err
 	}
 	// Compute the transcript as the approver saw it. Then add the later runs one by one, and watch each call. reserveFold first
@@ -207,7 +208,7 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 		return err
 	}
 	return rd.reviewByBothRules(ctx, history, func(transcript projection.Fold) error {
-		return watchLaterRuns(ctx, transcript, later, interrupts, calls)
+		return watchLaterRuns(ctx, transcript, later, ids, calls)
 	})
 }
 
@@ -252,12 +253,12 @@ func watchLaterRuns(ctx context.Context, transcript projection.Fold, later []*st
 }
 
 // continueTranscript adds a run to a transcript, and returns the decisions with which the run has started.
-func continueTranscript(ctx context.Context, transcript projection.Fold, s *state.RunRead) (decisions map[string]event.Decision, err error) {
+func continueTranscript(ctx context.Context, transcript projection.Fold, s *state.RunRead) (decisions map[string]interrupts.Decision, err error) {
 	projection.BeginRun(transcript, s.Run.ID)
 	projection.NumberRun(transcript, uint64(s.Run.Ordinal)+1)
 	err = s.Each(ctx, 0, func(r event.Record) bool {
 		if r.Offset == 0 && s.Run.Answers > 0 {
-			decisions = event.DecisionsOf(r.Raw)
+			decisions = interrupts.DecisionsOf(r.Raw)
 		}
 		transcript.Apply(r)
 		return true

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -25,7 +26,7 @@ func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.Ru
 }
 
 // ReviewCallLists checks the next events of a run. The error is an [*event.InvalidEvent] if one of them lists tool calls
-// (see [event.ListsCalls]), and changes a call whose approval waits behind that run. The result is the version of the thread that
+// (see [interrupts.ListsCalls]), and changes a call whose approval waits behind that run. The result is the version of the thread that
 // was checked, by which Apply notices an outdated review. It is 0 if no open run waits behind an open run with that id.
 func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error) {
 	for tries := 0; ; tries++ {
@@ -120,10 +121,10 @@ func (rd *ProjectionReader) checkListedCalls(ctx context.Context, runs []*state.
 	})
 }
 
-// checkNewEvents adds the events that list calls to a transcript that ends at tail. watches[i] watches the call of interrupts[i].
-func checkNewEvents(transcript projection.Fold, tail event.Offset, events []event.Event, watches []*projection.CallWatch, interrupts []*stored.Interrupt) error {
+// checkNewEvents adds the events that list calls to a transcript that ends at tail. watches[i] watches the call of approved[i].
+func checkNewEvents(transcript projection.Fold, tail event.Offset, events []event.Event, watches []*projection.CallWatch, approved []*stored.Interrupt) error {
 	for n := range events {
-		if !event.ListsCalls(&events[n]) {
+		if !interrupts.ListsCalls(&events[n]) {
 			continue
 		}
 		raw := events[n].Raw
@@ -134,7 +135,7 @@ func checkNewEvents(transcript projection.Fold, tail event.Offset, events []even
 		transcript.Apply(event.Record{Offset: tail + event.Offset(n), Raw: raw})
 		if at := slices.IndexFunc(watches, (*projection.CallWatch).Replaced); at >= 0 {
 			const reason = "another open run has the answer to interrupt %q, so these messages may not change its call"
-			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, interrupts[at].ID)}
+			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, approved[at].ID)}
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
@@ -15,10 +17,10 @@ import (
 // reviewReopenings rejects a decision whose sender has not seen all earlier ones. The caller has read the thread's
 // [event.Review] before. An interrupt reopens only when a run ends, which changes that version. So Apply notices a later reopening.
 func reviewReopenings(ctx context.Context, s *state.State, thread event.ThreadID, started *event.Event) error {
-	if event.BeginsRetry(started.Raw) {
+	if retries.Begins(started.Raw) {
 		return nil
 	}
-	decisions := event.DecisionsOf(started.Raw)
+	decisions := interrupts.DecisionsOf(started.Raw)
 	for _, resume := range started.Header.Dialogue.Decisions {
 		seen := decisions[resume.InterruptID].Seen
 		if seen == nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
@@ -57,7 +58,7 @@ func (qs questions) of(ctx context.Context, asker *state.RunRead, id string) (*p
 	var q projection.Question
 	var callID string
 	err := asker.Each(ctx, asker.Run.Terminal, func(r event.Record) bool {
-		q.Interrupt, callID = slices.Clone(event.RaisedInterrupt(r.Raw, id)), event.CallsOfInterrupts(r.Raw)[id]
+		q.Interrupt, callID = slices.Clone(interrupts.RaisedInterrupt(r.Raw, id)), interrupts.CallsOfInterrupts(r.Raw)[id]
 		return false
 	})
 	if q.Interrupt == nil || err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -104,7 +105,7 @@ func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root
 }
 
 // mayBeReplaced reports whether a later root can have replaced a job, as an edit or a regeneration does. It can if it does not
-// declare itself independent ([event.IndependentKey]), or if it has the same user message as the job's root.
+// declare itself independent ([interrupts.IndependentKey]), or if it has the same user message as the job's root.
 func mayBeReplaced(ctx context.Context, root *state.RunRead, later []*state.RunRead) (bool, error) {
 	if len(later) == 0 {
 		return false, nil
@@ -140,7 +141,7 @@ func readStart(ctx context.Context, s *state.RunRead) (start rootStart, err erro
 	if err != nil {
 		return start, err
 	}
-	start.isIndependent = event.IsIndependent(record.Raw)
+	start.isIndependent = interrupts.IsIndependent(record.Raw)
 	// The path selects the ids of all user messages of the input. The last one wins.
 	for _, id := range gjson.GetBytes(record.Raw, `input.messages.#(role=="user")#.id`).Array() {
 		start.messageID = id.String()

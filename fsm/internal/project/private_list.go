@@ -90,7 +90,7 @@ type listBranch struct {
 	name              string
 	all               []*state.RunRead // the runs of the thread, in order of creation
 	runs              []*state.RunRead // those of the branch, the newest first
-	replayed          []event.RunID    // see [event.EarlierSteps]
+	replayed          []event.RunID    // see [reads.EarlierSteps]
 	followsDeletedRun bool
 	prefetched        int // the first of runs that no prefetch has covered
 }

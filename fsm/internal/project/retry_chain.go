@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/projection/earlier"
 )
@@ -28,7 +29,7 @@ func (rd *RetryReader) RetriedSteps(ctx context.Context, retry event.RunID) (ste
 
 // OutrunCalls returns the calls whose children a retry does not continue, because their steps have lost a race and the agent
 // has continued without them. [earlier.Outrun] decides which these are.
-func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls []event.CallID, err error) {
+func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls []childrun.CallID, err error) {
 	err = rd.withRetry(ctx, retry, func(log *earlierLog, chain []*earlier.Run, retry *earlier.Run) error {
 		steps, err := earlier.Outrun(log, chain, retry)
 		if err == nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/projection/earlier"
 )
@@ -38,7 +39,7 @@ func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []
 // childPlans plans the retries of the failed children of a run, each of them once. note has the options of the caller's retry.
 type childPlans struct {
 	reader  *RetryReader
-	note    event.RetryNote
+	note    retries.Note
 	byChild map[event.RunID]childPlan
 }
 
@@ -64,7 +65,7 @@ func (p *childPlans) of(ctx context.Context, child event.RunID) (failedSteps []s
 
 // remainingFailures returns the steps that stay failed in a retry. These are the calls whose failed children the retry does not
 // continue, and the steps that stay failed inside the other children, as "call/step".
-func (p *childPlans) remainingFailures(ctx context.Context, calls []failedCall, doubts event.RetryDoubts) (failedSteps []string, err error) {
+func (p *childPlans) remainingFailures(ctx context.Context, calls []failedCall, doubts retries.Doubts) (failedSteps []string, err error) {
 	for _, call := range calls {
 		// doubts.Open are the steps for which the failed run has stored no outcome. The retry does not continue their children, so
 		// the failure stays.

@@ -2,6 +2,7 @@ package project
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/projection/earlier"
 )
 
@@ -10,7 +11,7 @@ import (
 
 // planFromStep plans a retry that goes back to the step note.From. chain has the failed run and those that it has retried, the
 // oldest first. cleanedUp says that a deferred child has started after the failure, and may have undone what the kept steps have done.
-func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id event.RunID, note event.RetryNote, cleanedUp bool) (event.RetryPlan, error) {
+func (rd *RetryReader) planFromStep(log *earlierLog, chain []*earlier.Run, id event.RunID, note retries.Note, cleanedUp bool) (retries.Plan, error) {
 	plan, cut, err := earlier.PlanCut(log, chain, id, note) // cut.Steps run again
 	if err != nil {
 		return plan, err

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -17,7 +19,7 @@ import (
 
 // checkPassing refuses a retry that cannot pass the later runs. chain has the failed run and those that it has retried, the oldest
 // first. log reads their events, and note has the options of the retry.
-func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
+func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note retries.Note) error {
 	for _, id := range later {
 		idle, err := rd.isIdle(log, id)
 		if errors.Is(err, event.ErrRunDeleted) { // nobody knows what it has done
@@ -62,7 +64,7 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 
 // stepWithLostChild returns a step whose child the retry needs, if that child is deleted or may have been forgotten. Otherwise it
 // returns "".
-func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
+func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, note retries.Note) (string, error) {
 	steps, err := stepsThatMayNeedChildren(log, chain, note)
 	if err != nil {
 		return "", err
@@ -87,7 +89,7 @@ func (rd *RetryReader) stepWithLostChild(log *earlierLog, chain []*earlier.Run, 
 
 // stepsThatMayNeedChildren returns candidates, because the records do not say which steps have a child. A step that defers a child
 // returns null, and a step that waits for one is unfinished.
-func stepsThatMayNeedChildren(log *earlierLog, chain []*earlier.Run, note event.RetryNote) ([]string, error) {
+func stepsThatMayNeedChildren(log *earlierLog, chain []*earlier.Run, note retries.Note) ([]string, error) {
 	unfinished, returnedNull, err := earlier.StepsThatNeedChildren(log, chain, note)
 	if err != nil {
 		return nil, err
@@ -105,7 +107,7 @@ func stepsThatMayNeedChildren(log *earlierLog, chain []*earlier.Run, note event.
 func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
 	// Each retry defers the children of its failed run again, under a new id. Follow these copies to the newest one.
 	for _, retry := range chain[1:] {
-		copied := event.DeferredCopy(retry.ID, event.RunID(child)).Thread(event.CallerThread(child))
+		copied := childrun.DeferredCopy(retry.ID, event.RunID(child)).Thread(childrun.CallerThread(child))
 		if _, err := s.FindName(event.RunID(copied)); err == nil {
 			child = copied
 		} else if !errors.Is(err, event.ErrRunNotFound) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection/earlier"
@@ -28,7 +29,7 @@ func NewRetryReader(projections *ProjectionReader) RetryReader {
 
 // PlanRetry plans a retry of the run failed, and returns what the retry's RUN_STARTED needs. id is the run id of the retry, and
 // note has its options. If there can be no retry, the error is an *[event.NotRetryable]. Apply checks the thread again.
-func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (event.RetryPlan, error) {
+func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note retries.Note) (retries.Plan, error) {
 	draft := retryDraft{id: id, note: note}
 	err := rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) error { return rd.fillDraft(&draft, log, chain) })
 	plan := draft.plan
@@ -52,9 +53,9 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 // retryDraft is the plan of a retry before its children are checked.
 type retryDraft struct {
 	id   event.RunID
-	note event.RetryNote
+	note retries.Note
 
-	plan        event.RetryPlan
+	plan        retries.Plan
 	existing    event.RunID   // the retry that the failed run has already
 	passed      []event.RunID // the later runs of the thread that the retry bypasses
 	causes      []awaitedCall // the steps in which the run has failed. Their children can prevent the retry
@@ -105,7 +106,7 @@ func (rd *RetryReader) fillDraft(d *retryDraft, log *earlierLog, chain []*earlie
 
 // sinceFailure returns what has happened in the thread after a run has failed. cleanedUp says that a host has begun a cleanup: a
 // child that the run had deferred until its failure, and that can undo what the steps have done.
-func (rd *RetryReader) sinceFailure(failed *stored.Run, note event.RetryNote) (after state.AfterFailure, cleanedUp bool, err error) {
+func (rd *RetryReader) sinceFailure(failed *stored.Run, note retries.Note) (after state.AfterFailure, cleanedUp bool, err error) {
 	assumeIdle := func(event.RunID) bool { return note.MayPass } // MayPass allows a bypass. checkLaterRuns verifies the idleness
 	err = rd.state.Lookup(func() (err error) {
 		after, err = state.FindAfterFailure(rd.state, failed, rd.state.Roster.Load().Level, assumeIdle)
@@ -117,10 +118,10 @@ func (rd *RetryReader) sinceFailure(failed *stored.Run, note event.RetryNote) (a
 
 // checkLaterRuns refuses the retry if another turn has begun after the failed run. Only a forced retry can bypass ("pass") later
 // runs, if these have done nothing.
-func (rd *RetryReader) checkLaterRuns(log *earlierLog, chain []*earlier.Run, after state.AfterFailure, note event.RetryNote) error {
+func (rd *RetryReader) checkLaterRuns(log *earlierLog, chain []*earlier.Run, after state.AfterFailure, note retries.Note) error {
 	switch {
-	case len(after.Passed) > event.MaxPassedRuns:
-		return &event.NotRetryable{Reason: event.RetryMovedOn, Limit: event.MaxPassedRuns}
+	case len(after.Passed) > retries.MaxPassedRuns:
+		return &event.NotRetryable{Reason: event.RetryMovedOn, Limit: retries.MaxPassedRuns}
 	case after.MovedOn:
 		return &event.NotRetryable{Reason: event.RetryMovedOn}
 	case after.Passed != nil:

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/projection/earlier"
 )
@@ -13,7 +14,7 @@ import (
 
 // callsOf returns for each step the id of its call of a child. The step need not have made that call. first is the run
 // with which the retries began.
-func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []string) (calls []event.CallID, err error) {
+func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []string) (calls []childrun.CallID, err error) {
 	if len(steps) == 0 {
 		return nil, nil
 	}
@@ -27,11 +28,11 @@ func (rd *RetryReader) callsOf(log *earlierLog, first *earlier.Run, steps []stri
 		//
 		// The run's own key is tried before the earlier one. A model can reuse the id of a tool call, and a new step then has the
 		// same name as an earlier one, without continuing it.
-		call := event.CallOf(event.StepKey(first.ID, name))
+		call := childrun.CallOf(event.StepKey(first.ID, name))
 		if made, err := rd.wasMade(call, log.head(first).Thread); err != nil {
 			return nil, err
 		} else if !made {
-			call = event.CallOf(earlier.Key(first.ID, continued.Steps, name))
+			call = childrun.CallOf(earlier.Key(first.ID, continued.Steps, name))
 		}
 		calls = append(calls, call)
 	}
@@ -64,7 +65,7 @@ func (rd *RetryReader) awaitedCalls(log *earlierLog, first *earlier.Run, steps [
 }
 
 // wasMade reports whether a call from that thread has a child, or has had one that is deleted.
-func (rd *RetryReader) wasMade(call event.CallID, from event.ThreadID) (bool, error) {
+func (rd *RetryReader) wasMade(call childrun.CallID, from event.ThreadID) (bool, error) {
 	err := rd.state.Lookup(func() error {
 		_, err := rd.state.FindRun(event.RunID(call.Thread(from)))
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
@@ -45,7 +46,7 @@ func (rd *ProjectionReader) RunAt(ctx context.Context, id event.RunID, at event.
 }
 
 // runFold computes a run's status at an offset, and which messages and calls were open. It uses the grammar, which is the set of
-// rules for the order of events, and tracks both in an [event.Progress].
+// rules for the order of events, and tracks both in an [grammar.Progress].
 type runFold struct {
 	run   *stored.Run // the current run
 	state runFoldState
@@ -53,7 +54,7 @@ type runFold struct {
 
 type runFoldState struct {
 	Version  int
-	Progress event.Progress
+	Progress grammar.Progress
 	Tail     event.Offset
 	Epoch    event.Epoch
 	Updated  event.Time
@@ -70,7 +71,7 @@ func (f *runFold) Apply(rec event.Record) {
 	if err != nil {
 		return // cannot happen: it was parsed when it was accepted
 	}
-	w := event.NewWalk(st.Progress, event.Rules{})
+	w := grammar.NewWalk(st.Progress, grammar.Rules{})
 	// Take returns the reason why it rejects an event, or "" if it accepts the event.
 	if w.Take(&e.Header) == "" {
 		st.Progress = w.Progress

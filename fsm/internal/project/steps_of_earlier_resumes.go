@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -19,7 +20,7 @@ import (
 // EarlierSteps returns the steps that a run continues from earlier runs of its thread; see [earlier.Find]. They have
 // the content of step records, so only writers of all those runs may get them. Usually there are none, and no event is
 // read.
-func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error) {
+func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (reads.EarlierSteps, error) {
 	for tries := 0; ; tries++ {
 		out, err := rd.earlierStepsOnce(ctx, id)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
@@ -28,7 +29,7 @@ func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (e
 	}
 }
 
-func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID) (out event.EarlierSteps, err error) {
+func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID) (out reads.EarlierSteps, err error) {
 	runRead, err := rd.state.ReadRun(id)
 	if err != nil {
 		return out, err

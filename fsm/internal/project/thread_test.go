@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/project"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -157,7 +158,7 @@ func checkThread(t *rapid.T, m *machinetest.Machine, head event.RunID) {
 // checkTranscript compares the transcript that is kept in memory with the complete fold, at the thread's current
 // position and at an earlier one.
 func checkTranscript(t *rapid.T, m *machinetest.Machine) {
-	view, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+	view, err := m.Thread(t.Context(), "t", reads.ThreadQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}

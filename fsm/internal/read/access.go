@@ -2,6 +2,7 @@ package read
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
@@ -13,10 +14,10 @@ type AccessReader struct{ keys *state.AccessKeys }
 func NewAccessReader(s *state.State) AccessReader { return AccessReader{s.AccessKeys} }
 
 // AccessKey returns a key, or nil if this node knows none with this id. The caller must not change it.
-func (rd AccessReader) AccessKey(id event.KeyID) *event.Key { return rd.keys.Find(id) }
+func (rd AccessReader) AccessKey(id event.KeyID) *command.Key { return rd.keys.Find(id) }
 
 // AccessKeys returns all keys in the order of their ids. The caller must not change them.
-func (rd AccessReader) AccessKeys() []*event.Key { return rd.keys.All() }
+func (rd AccessReader) AccessKeys() []*command.Key { return rd.keys.All() }
 
 // KeysChanged returns the index of the last log entry that changed a key. It can also be a later one, but not one that is
 // not applied yet.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -25,7 +26,7 @@ func (rd *ChangeReader) WatchChanges() *state.Watch { return rd.watches.Watch(st
 // Changes reads up to most messages of the stream of changes, beginning at offset from. If from is before the oldest
 // kept message, or at or after the tail, the page is empty. It always contains the first offset and the tail of the
 // stream.
-func (rd *ChangeReader) Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error) {
+func (rd *ChangeReader) Changes(ctx context.Context, from event.Offset, most int) (reads.ChangePage, error) {
 	var c stored.ChangeLog
 	var s state.LogRead
 	err := rd.state.Lookup(func() error {
@@ -34,10 +35,10 @@ func (rd *ChangeReader) Changes(ctx context.Context, from event.Offset, most int
 		return nil
 	})
 	if err != nil {
-		return event.ChangePage{}, err
+		return reads.ChangePage{}, err
 	}
 	defer s.Close()
-	page := event.ChangePage{First: c.First, Tail: c.Tail}
+	page := reads.ChangePage{First: c.First, Tail: c.Tail}
 	if from < c.First || from >= c.Tail || most <= 0 {
 		return page, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
@@ -50,7 +51,7 @@ func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Inte
 	}
 	var found []event.Ordinal // of the runs in v.EarlierDecisions
 	for _, r := range runs {
-		err := readDecisionOn(ctx, t, r, i.ID, func(d event.Decision) {
+		err := readDecisionOn(ctx, t, r, i.ID, func(d interrupts.Decision) {
 			// A run that was created before the asker's end can have decided on a former interrupt with the same id.
 			if isForFormer := i.FormerAsker != (stored.StreamID{}) && r.StartedAt < asker.EndedAt; isForFormer || !d.Fits(i.Asked) {
 				return
@@ -76,7 +77,7 @@ func runsSince(runs []*stored.Run, i *stored.Interrupt) []*stored.Run {
 	return runs[:end]
 }
 
-func earlierDecision(r *stored.Run, d event.Decision) event.EarlierDecision {
+func earlierDecision(r *stored.Run, d interrupts.Decision) event.EarlierDecision {
 	// The cluster has ended a run that never had a lease, and has no event between its first and its last one.
 	isUntouched := r.Epoch == 0 && r.Tail == 2 && r.Status != event.StatusFailed
 	// A program without a lease can work on a run that it has created for itself, and has written nothing yet.
@@ -89,8 +90,8 @@ func earlierDecision(r *stored.Run, d event.Decision) event.EarlierDecision {
 
 // readDecisionOn passes a run's decision on an interrupt to use, now or when the archive has sent it. If the run has none, it does
 // not call use. Each open interrupt asks each later run that has failed, so a run's decisions are parsed only once.
-func readDecisionOn(ctx context.Context, t *ThreadSnapshot, r *stored.Run, id string, use func(event.Decision)) error {
-	pick := func(decisions map[string]event.Decision) {
+func readDecisionOn(ctx context.Context, t *ThreadSnapshot, r *stored.Run, id string, use func(interrupts.Decision)) error {
+	pick := func(decisions map[string]interrupts.Decision) {
 		if d, decides := decisions[id]; decides {
 			use(d)
 		}
@@ -101,9 +102,9 @@ func readDecisionOn(ctx context.Context, t *ThreadSnapshot, r *stored.Run, id st
 		return memory.Keep(ctx, len(decisions[id].Payload))
 	}
 	return t.want(ctx, r.SID, 0, func(started []byte) {
-		const decisionBytes = 256                       // about, without its texts
-		resume := slices.Clone(event.ResumeOf(started)) // otherwise the payloads keep their event in memory
-		decisions := event.DecisionsIn(resume)
+		const decisionBytes = 256                            // about, without its texts
+		resume := slices.Clone(interrupts.ResumeOf(started)) // otherwise the payloads keep their event in memory
+		decisions := interrupts.DecisionsIn(resume)
 		t.cache.Decisions.Put(key, decisions, cap(resume)+decisionBytes*len(decisions))
 		pick(decisions)
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -17,8 +18,8 @@ import (
 // it, and AskedBy the stream id of that run. Index is its position among that run's interrupts.
 
 // Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. The page
-// is full at the limit, or after [event.MaxInterruptPageBytes]. It has one further interrupt if more follow. cursors has the cursor
-// after each interrupt. If q.Cursor is not one of these, the error is [event.ErrBadCursor].
+// is full at the limit, or after [reads.MaxInterruptPageBytes]. It has one further interrupt if more follow. cursors has the cursor
+// after each interrupt. If q.Cursor is not one of these, the error is [reads.ErrBadCursor].
 func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) (page []event.ListedInterrupt, cursors []string, err error) {
 	after, err := parseInterruptCursor(q.Cursor)
 	if err != nil {
@@ -53,7 +54,7 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 			continue
 		}
 		page, cursors = append(page, *v), append(cursors, interruptCursor(i))
-		if len(page) > limit || size > event.MaxInterruptPageBytes {
+		if len(page) > limit || size > reads.MaxInterruptPageBytes {
 			break
 		}
 		size += v.Size()
@@ -119,7 +120,7 @@ func parseInterruptCursor(cursor string) (*stored.Interrupt, error) {
 	sid, sidErr := stored.ParseStreamID(run)
 	index, err := strconv.ParseUint(number, 10, 64)
 	if sidErr != nil || err != nil {
-		return nil, event.ErrBadCursor
+		return nil, reads.ErrBadCursor
 	}
 	return &stored.Interrupt{AskedBy: sid, Index: index}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
@@ -42,7 +43,7 @@ func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt,
 func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
 	show := func(text []byte) {
 		v.Interrupt = text
-		if i.Status == event.InterruptPending && event.TermsOf(text).Expired(t.timeOfDay) {
+		if i.Status == event.InterruptPending && interrupts.TermsOf(text).Expired(t.timeOfDay) {
 			v.Status = event.InterruptExpired
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -15,7 +16,7 @@ import (
 // viewInterrupts adds interrupts to the view of a thread, in the order in which they were raised. chain has the stream ids of
 // the runs whose interrupts are wanted. If it is nil, all are added.
 // v.Resumed gets the indexes of the interrupts that an open run has resumed.
-func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *event.ThreadView) error {
+func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *reads.ThreadView) error {
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
 		if chain == nil || chain[i.AskedBy] {
@@ -46,7 +47,7 @@ func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
 		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
 }
 
-// namedAt returns [event.ThreadView.NamedAt]. A reader looks up the tool call of an interrupt in the thread's current transcript. But
+// namedAt returns [reads.ThreadView.NamedAt]. A reader looks up the tool call of an interrupt in the thread's current transcript. But
 // if runs have overlapped, the call may not be there. For such an interrupt, the result names a run up to which the transcript does
 // have the call. list must be in the order of the interrupted runs.
 func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.RunID {

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
@@ -32,7 +33,7 @@ func startCaller(t machinetest.TB, m *machinetest.Machine, id event.RunID) {
 }
 
 func callChild(t machinetest.TB, caller event.RunID, n int) command.CreateRun {
-	thread := event.CallOf(fmt.Sprint(n)).Thread(event.ThreadID(caller))
+	thread := childrun.CallOf(fmt.Sprint(n)).Thread(event.ThreadID(caller))
 	c := createRun(t, event.RunID(thread), thread)
 	c.Caller, c.CallerEpoch = caller, 1
 	return c

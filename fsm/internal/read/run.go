@@ -7,6 +7,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
@@ -101,7 +102,7 @@ func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
 	return err
 }
 
-var resultTypesPath = "metadata." + gjson.Escape(event.TypesKey)
+var resultTypesPath = "metadata." + gjson.Escape(childrun.TypesKey)
 
 func fillTerminal(v *event.Run, raw []byte) {
 	v.Error, v.Outcome, v.Usage, v.Result = projection.Terminal(raw)

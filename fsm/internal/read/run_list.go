@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
@@ -20,7 +21,7 @@ import (
 // ended run has no meaning. Only the leader can evaluate q.ExpiresWithinMs: see [RunReader.RunsAmong].
 //
 // next is the cursor of the next page. It is empty on the last page. If a cursor does not come from a list, the error
-// is [event.ErrBadCursor].
+// is [reads.ErrBadCursor].
 func (rd *RunReader) Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error) {
 	return listPage(ctx, rd.state, q, nil, nil)
 }
@@ -54,7 +55,7 @@ func listPage(ctx context.Context, s *state.State, q event.RunQuery, among map[e
 	var after stored.StreamID
 	if q.Cursor != "" {
 		if after, err = stored.ParseStreamID(q.Cursor); err != nil {
-			return nil, "", event.ErrBadCursor
+			return nil, "", reads.ErrBadCursor
 		}
 	}
 	l, err := newLister(s, &q, after, among)
@@ -112,7 +113,7 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 		q.Agent != "" && r.Agent() != q.Agent,
 		q.Caller != "" && r.Dispatch.OrZero().Caller != q.Caller,
 		q.Wait != "" && !r.Waits(),
-		!event.InPeriod(r.Recorded.Start(r.StartedAt), q.Since, q.Until),
+		!reads.InPeriod(r.Recorded.Start(r.StartedAt), q.Since, q.Until),
 		q.MinDurationMs > 0 && !hasLasted(r, q.MinDurationMs),
 		q.OnlyFailedChildren && isUnfailedChild(r),
 		!q.Metadata.Match(r.Metadata),

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -79,6 +80,6 @@ func (m *runMerge) visitRecorded(ctx context.Context, last *stored.StreamID) {
 		if start, m.err = stored.RecordedStartAt(m.Txn, entry); m.err != nil {
 			return false
 		}
-		return !event.InPeriod(start, m.query.Since, m.query.Until) || m.visitStored(ctx, sid, nil)
+		return !reads.InPeriod(start, m.query.Since, m.query.Until) || m.visitStored(ctx, sid, nil)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -178,7 +179,7 @@ func (l *lister) listChildren(s *state.State, caller event.RunID) error {
 	// The id of a child's thread begins with that of the caller's thread and a slash. The scan also finds grandchildren.
 	err = badgerdb.Scan(l.Txn, append([]byte{stored.KeyName}, thread+"/"...), func(key, _ []byte) error {
 		child := event.ThreadID(key[1:]) // the first run of a child's thread has the thread's id
-		if event.CallerThread(child) != thread {
+		if childrun.CallerThread(child) != thread {
 			return nil
 		}
 		fp := stored.FingerprintOf(child)

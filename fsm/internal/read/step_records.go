@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -49,15 +50,15 @@ func (q *stepSearch) run(ctx context.Context, s *state.RunRead, from event.Offse
 // StepRecords returns a run's step records with their content, beginning at offset from. Only writers of the run may get
 // them. It returns at most maxRecords, and stops when maxBytes of raw JSON are reached. It also stops after many other
 // events, so a page can be empty although more follow. If from is beyond the tail, the error is an *event.OffsetOutOfRange.
-func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error) {
+func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
-		return event.StepRecordPage{}, err
+		return reads.StepRecordPage{}, err
 	}
 	defer s.Close()
-	page := event.StepRecordPage{Tail: s.Run.Tail}
+	page := reads.StepRecordPage{Tail: s.Run.Tail}
 	if from > page.Tail {
-		return event.StepRecordPage{}, &event.OffsetOutOfRange{Offset: from, Tail: page.Tail}
+		return reads.StepRecordPage{}, &event.OffsetOutOfRange{Offset: from, Tail: page.Tail}
 	}
 	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
 	page.Next, err = q.run(ctx, s, from, func(r event.Record) { page.Records = append(page.Records, r) })
@@ -67,7 +68,7 @@ func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event
 // ThreadStepRecords is [RunReader.StepRecords] for the runs of a thread, in order of creation. It skips deleted runs, and
 // does not wait for the end of open ones. more reports whether the thread has events after page.Next. If the cursor is inside
 // a deleted run, the caller has only a part of its records, and the error is [event.ErrRunDeleted].
-func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error) {
+func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page reads.ThreadRecordPage, more bool, err error) {
 	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
 	var ahead ThreadPrefetch
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
@@ -124,8 +125,8 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 	return page, false, rd.state.StopIfDamaged(err)
 }
 
-// noteOverdue adds a run to [event.ThreadRecordPage.Overdue] if it belongs there.
-func (rd *ThreadReader) noteOverdue(page *event.ThreadRecordPage, r *stored.Run) error {
+// noteOverdue adds a run to [reads.ThreadRecordPage.Overdue] if it belongs there.
+func (rd *ThreadReader) noteOverdue(page *reads.ThreadRecordPage, r *stored.Run) error {
 	return rd.state.Lookup(func() error {
 		isOverdue, err := rd.state.IsOverdue(r)
 		if isOverdue {

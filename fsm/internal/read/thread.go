@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
@@ -49,10 +50,10 @@ func (rd *ThreadReader) ThreadRuns(ctx context.Context, thread event.ThreadID) (
 	return ids, rd.state.StopIfDamaged(err)
 }
 
-// Thread returns a thread at one moment; see [event.ThreadView]. It is no error if the thread has no runs. If q.Head is
+// Thread returns a thread at one moment; see [reads.ThreadView]. It is no error if the thread has no runs. If q.Head is
 // not a run of the thread, the error is [event.ErrRunNotFound] or [event.ErrRunDeleted]. If q.Before does not come from
-// a view, it is [event.ErrBadCursor].
-func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+// a view, it is [reads.ErrBadCursor].
+func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q reads.ThreadQuery) (reads.ThreadView, error) {
 	// If a run is deleted or a flush ends during the read, the read can fail with ErrThreadChanged. It then begins again.
 	for tries := 0; ; tries++ {
 		v, err := rd.threadOnce(ctx, id, q)
@@ -62,7 +63,7 @@ func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q event.T
 	}
 }
 
-func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q reads.ThreadQuery) (reads.ThreadView, error) {
 	var wanted wantedEvents
 	defer wanted.release()
 	v, err := rd.viewThread(ctx, id, q, &wanted)
@@ -74,13 +75,13 @@ func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q eve
 
 // viewThread returns the thread's view. Some of its fields come from events that are only in the archive, and stay empty for
 // now: viewThread adds these events to wanted. When the snapshot is closed, wanted.finish reads them and sets the fields.
-func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q event.ThreadQuery, wanted *wantedEvents) (v event.ThreadView, err error) {
+func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q reads.ThreadQuery, wanted *wantedEvents) (v reads.ThreadView, err error) {
 	v.ThreadID = id
 	// The cursor of a page is the position of the last run of the page before. The first page has no such limit.
 	before := uint64(1<<64 - 1)
 	if q.Before != "" {
 		if before, err = strconv.ParseUint(q.Before, 10, 64); err != nil {
-			return v, event.ErrBadCursor
+			return v, reads.ErrBadCursor
 		}
 	}
 	t, err := NewThreadSnapshot(rd.state, id)
@@ -133,7 +134,7 @@ type threadPage struct {
 // page collects the runs that come after the one at position before. If q.Head names a run, page lists only the chain that
 // ends there: that run, its parent, and so on. The result chain then has all runs of the chain, also those of other pages,
 // because the view shows only their interrupts. Without q.Head, chain is nil, and the view shows all interrupts.
-func (t *ThreadSnapshot) page(ctx context.Context, q *event.ThreadQuery, before uint64) (p threadPage, chain map[stored.StreamID]bool, err error) {
+func (t *ThreadSnapshot) page(ctx context.Context, q *reads.ThreadQuery, before uint64) (p threadPage, chain map[stored.StreamID]bool, err error) {
 	limit := min(q.Limit, event.MaxRunLimit)
 	if limit <= 0 {
 		limit = event.DefaultRunLimit
@@ -208,7 +209,7 @@ func (t *ThreadSnapshot) wantTerminal(ctx context.Context, r *stored.Run, v *eve
 }
 
 // viewQueue returns the runs that wait for the thread.
-func (t *ThreadSnapshot) viewQueue(ctx context.Context) (views []event.QueuedRun, err error) {
+func (t *ThreadSnapshot) viewQueue(ctx context.Context) (views []reads.QueuedRun, err error) {
 	views = slices.Grow(views, len(t.queued))[:len(t.queued)]
 	for i, sid := range t.queued {
 		r, err := t.run(sid)

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -114,7 +115,7 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 // thread's id does not prove that, because a program can choose such an id. A run without a caller does not disprove it, because
 // a user can add runs to the thread of a child.
 func inChildThread(s *state.State, r *stored.Run) (isChild bool, err error) {
-	if r.Caller() != "" || !event.IsCallThread(r.Thread) {
+	if r.Caller() != "" || !childrun.IsCallThread(r.Thread) {
 		return r.Caller() != "", nil
 	}
 	err = s.Lookup(func() error {

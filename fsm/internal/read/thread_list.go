@@ -23,7 +23,7 @@ import (
 // Threads lists the threads that have runs and whose ids begin with prefix. The thread with the latest activity comes
 // first. For a thread with an open run, this is the latest event of that run. For other threads, it is the latest
 // creation or end of a run. next is the cursor of the next page. It is empty on the last page. If a cursor does not
-// come from a list, the error is [event.ErrBadCursor]. A page shows one moment. If a thread was active between two
+// come from a list, the error is [reads.ErrBadCursor]. A page shows one moment. If a thread was active between two
 // pages, it can be missing or listed twice.
 func (rd *ThreadReader) Threads(ctx context.Context, prefix string, limit int, cursor string) (page []event.ThreadSummary, next string, err error) {
 	return rd.FilterThreads(ctx, event.ThreadFilter{Prefix: prefix}, limit, cursor)

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -20,7 +21,7 @@ import (
 // follow the thread.
 //
 // The cursor's run is looked up directly. So following a long thread costs no more than following a short one.
-func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
+func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (reads.ThreadRecordPage, error) {
 	page, err := rd.threadRecords(ctx, id, after, maxRecords, maxBytes)
 	// The cluster can forget a deleted thread, and its id can then be used again. The cycle is a number that tells the two
 	// threads apart. It is read after the events, so that no event is from a later cycle. While the cluster is in cycle 0, so is
@@ -36,8 +37,8 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 	return page, cmp.Or(err, rd.state.StopIfDamaged(headErr))
 }
 
-func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
-	page := event.ThreadRecordPage{Next: after}
+func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (reads.ThreadRecordPage, error) {
+	page := reads.ThreadRecordPage{Next: after}
 	// at is the cursor that is read next. page.Next is the cursor for the caller, and can stay behind at.
 	//
 	// A cursor has an ordinal, which names a run, and an offset in that run. The low bits of the ordinal are the run's position
@@ -106,7 +107,7 @@ type pageRoom struct{ records, bytes int }
 func (room *pageRoom) isLeft() bool { return room.records > 0 && room.bytes > 0 }
 
 // fill adds the events of a run to a page, beginning at the cursor at, while there is room.
-func (room *pageRoom) fill(ctx context.Context, page *event.ThreadRecordPage, run *state.RunRead, at event.ThreadCursor, prefetcher *ThreadPrefetch) error {
+func (room *pageRoom) fill(ctx context.Context, page *reads.ThreadRecordPage, run *state.RunRead, at event.ThreadCursor, prefetcher *ThreadPrefetch) error {
 	// The events of a skipped run are left out, so the cursor only moves to its end. The read reaches no queued run, because it
 	// stops at the open run before it.
 	if run.Run.Dispatch.QueuedOrSkipped() {
@@ -131,7 +132,7 @@ func (room *pageRoom) fill(ctx context.Context, page *event.ThreadRecordPage, ru
 
 // endBeforePurged ends a page before a purged run. If nothing was read before the gap, it returns the error that says where the
 // thread continues.
-func (rd *ThreadReader) endBeforePurged(ctx context.Context, id event.ThreadID, page event.ThreadRecordPage, at event.ThreadCursor) (event.ThreadRecordPage, error) {
+func (rd *ThreadReader) endBeforePurged(ctx context.Context, id event.ThreadID, page reads.ThreadRecordPage, at event.ThreadCursor) (reads.ThreadRecordPage, error) {
 	if len(page.Records) > 0 {
 		return page, nil
 	}

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/upkeep"
@@ -40,7 +40,7 @@ func TestThreadDeletedWhileRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var v event.ThreadView
+	var v reads.ThreadView
 	err = read.ViewInterrupts(thread, t.Context(), interrupts, nil, &v)
 	if all := v.Interrupts; err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
 		t.Errorf("interrupts %+v, %v", all, err)

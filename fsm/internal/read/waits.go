@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
@@ -20,14 +21,14 @@ func NewWaitReader(s *state.State, w *state.Watches) WaitReader { return WaitRea
 
 // Inbox returns the inbox of a run, the oldest entry first. A message that arrives while a run works becomes a queued run of its
 // thread. The working run can take such a message and handle it itself. Its inbox has the queued runs for which that is possible.
-func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.InboxRun, err error) {
+func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []reads.InboxRun, err error) {
 	err = rd.state.Lookup(func() error {
 		r, err := rd.state.FindRun(id)
 		if err != nil {
 			return err
 		}
 		for _, o := range rd.state.OpenRuns.Inbox(r.SID, rd.state.Active.Meta.Now) {
-			runs = append(runs, event.InboxRun{RunID: o.ID, Ordinal: o.Ordinal})
+			runs = append(runs, reads.InboxRun{RunID: o.ID, Ordinal: o.Ordinal})
 		}
 		return nil
 	})

@@ -22,12 +22,12 @@ func createKey(tx *transaction, c *command.CreateKey) command.Result {
 		return refuse(event.ErrStaleVerdict) // the id is in use; ids are random, so this should not happen
 	case c.Creator != "" && keys.Find(c.Creator) == nil:
 		return refuse(event.ErrKeyNotFound)
-	case countKeys(tx, c.Creator) >= event.MaxKeys:
-		return refuse(&event.TooLarge{What: "keys", Limit: event.MaxKeys})
+	case countKeys(tx, c.Creator) >= command.MaxKeys:
+		return refuse(&event.TooLarge{What: "keys", Limit: command.MaxKeys})
 	}
-	storeKey(tx, &event.Key{
+	storeKey(tx, &command.Key{
 		ID: c.ID, Name: c.Name, Grants: c.Grants, Creator: c.Creator, CreatedAt: tx.now, ExpiresAt: clonePointer(c.ExpiresAt),
-		Halves: []event.KeyHalf{{Public: c.Public}},
+		Halves: []command.KeyHalf{{Public: c.Public}},
 	})
 	return command.Result{Created: true}
 }
@@ -35,7 +35,7 @@ func createKey(tx *transaction, c *command.CreateKey) command.Result {
 // countKeys returns how many keys count in the limit of a creator. These are the keys that this creator has made. Below
 // [command.LevelEndings], all keys of the cluster share one limit.
 func countKeys(tx *transaction, creator event.KeyID) int {
-	return tx.state.AccessKeys.Count(func(k *event.Key) bool { return tx.level < command.LevelEndings || k.Creator == creator })
+	return tx.state.AccessKeys.Count(func(k *command.Key) bool { return tx.level < command.LevelEndings || k.Creator == creator })
 }
 
 // rotateKey replaces the current public half of a key. The old half stays valid until c.OldUntil, if that is set.
@@ -45,14 +45,14 @@ func rotateKey(tx *transaction, c *command.RotateKey) command.Result {
 		return refuse(event.ErrKeyNotFound)
 	}
 	k := *old
-	k.Halves = []event.KeyHalf{{Public: c.Public}}
+	k.Halves = []command.KeyHalf{{Public: c.Public}}
 	if c.OldUntil != 0 {
 		// The half that was current gets its end time now. Older halves keep theirs, and are dropped once it has passed.
 		for i, h := range old.Halves {
 			if i == 0 {
 				h.Until = c.OldUntil
 			}
-			if h.Until > tx.now && len(k.Halves) < event.MaxKeyHalves {
+			if h.Until > tx.now && len(k.Halves) < command.MaxKeyHalves {
 				k.Halves = append(k.Halves, h)
 			}
 		}
@@ -95,7 +95,7 @@ func revokeSubscriptions(tx *transaction, revoked func(owner event.KeyID) bool) 
 }
 
 // storeKey writes a key to memory (tx.state), to the changes for the next flush (tx.changes), and to the state hash (tx.effects).
-func storeKey(tx *transaction, k *event.Key) {
+func storeKey(tx *transaction, k *command.Key) {
 	tx.state.AccessKeys.Set(k, tx.index)
 	value := stored.EncodeAccessKey(k)
 	tx.changes.SetPair(stored.AccessKeyKey(k.ID), value)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -15,7 +16,7 @@ import (
 
 // callChanged notes that a thread has a new child, or that its interrupts have changed.
 func callChanged(tx *transaction, thread event.ThreadID) {
-	if tx.level < command.LevelEndings || !event.IsCallThread(thread) {
+	if tx.level < command.LevelEndings || !childrun.IsCallThread(thread) {
 		return
 	}
 	if isNoted := len(tx.calls) > 0 && tx.calls[len(tx.calls)-1] == thread; !isNoted {

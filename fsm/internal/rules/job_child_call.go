@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -22,8 +23,8 @@ func checkCall(tx *transaction, c *command.CreateRun) (*stored.Run, event.Refusa
 	if refusal != nil || err != nil {
 		return caller, refusal, err
 	}
-	if tx.state.OpenRuns.CountCalled(c.Caller) >= event.MaxOpenCalls {
-		return caller, &event.TooLarge{What: "open calls of one run", Limit: event.MaxOpenCalls}, nil
+	if tx.state.OpenRuns.CountCalled(c.Caller) >= childrun.MaxOpenCalls {
+		return caller, &event.TooLarge{What: "open calls of one run", Limit: childrun.MaxOpenCalls}, nil
 	}
 	// checkDefer limits the number and the size of the caller's deferred children.
 	return caller, checkDefer(tx, c), nil
@@ -68,7 +69,7 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	if r.Caller() == "" && decidingRun != nil { // the end of that run wakes the callers, not that of r
 		return nil
 	}
-	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) (remainingWait command.Await) {
+	return wakeInThread(tx, childrun.CallerThread(r.Thread), func(o *stored.OpenRun) (remainingWait command.Await) {
 		if o.Await().Calls {
 			return command.Await{}
 		}
@@ -86,5 +87,5 @@ func canEndCall(tx *transaction, r *stored.Run) bool {
 	}
 	// r is no child. But any run in a child's thread can have replaced the child's interrupt, and that can end the call. Clusters
 	// below LevelChanges ignore this.
-	return tx.level >= command.LevelChanges && event.IsCallThread(r.Thread)
+	return tx.level >= command.LevelChanges && childrun.IsCallThread(r.Thread)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -38,7 +39,7 @@ func continueCall(tx *transaction, r *stored.Run, interruptedSID stored.StreamID
 // example, a user writes into the child's thread, and the agent replies and raises the interrupt again. replaced can be nil.
 func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
 	// Only a pending interrupt in the thread of a call matters.
-	if tx.level < command.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
+	if tx.level < command.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !childrun.IsCallThread(r.Thread) {
 		return nil
 	}
 	interrupted, err := tx.state.RunOf(replaced.AskedBy) // the run that has raised the replaced interrupt

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -60,7 +61,7 @@ func idleRuns(tx *transaction, c *command.CreateRun) func(event.RunID) bool {
 	if tx.level < command.LevelIdleRuns || !c.Force || c.Started == nil {
 		return nil
 	}
-	idle := event.PassedBy(c.Started.Raw)
+	idle := retries.PassedBy(c.Started.Raw)
 	return func(id event.RunID) bool { return slices.Contains(idle, id) }
 }
 

@@ -3,7 +3,7 @@ package rules
 import (
 	"slices"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -26,7 +26,7 @@ func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *store
 		return true, nil
 	}
 	// Only the first event of a retry can list the runs that it passes.
-	if isFirstEvent := r.Tail == 0; !isFirstEvent || !slices.Contains(event.PassedBy(started), dismisser.ID) {
+	if isFirstEvent := r.Tail == 0; !isFirstEvent || !slices.Contains(retries.PassedBy(started), dismisser.ID) {
 		return false, nil
 	}
 	// Runs with earlier decisions on the interrupt may have run their tools, and only their records show that. But retention was

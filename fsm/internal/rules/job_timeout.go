@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -66,7 +67,7 @@ func overdue(tx *transaction, r *stored.Run) event.Stop {
 
 // checkLateEnd refuses a host's terminal event for a run that has timed out. Such a host has mistaken the timeout for a cancel, or has
 // not noticed it. Either way it has stopped working, so the cluster ends the run as failed now.
-func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refusal, error) {
+func checkLateEnd(tx *transaction, r *stored.Run, walk *grammar.Walk) (event.Refusal, error) {
 	// walk has the run's progress after the host's events. It is nil if there are none.
 	if !r.Dispatch.TimedOut() || walk == nil || !walk.Ended() {
 		return nil, nil

@@ -3,6 +3,7 @@ package rules
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -30,7 +31,7 @@ func releaseToWait(tx *transaction, c *command.ReleaseToWait) (command.Result, e
 	}
 	// Readers learn of the wait from a CUSTOM event, which the cluster appends. As in any append, walkEvents checks it against the
 	// run's grammar, and advanceRun stores the progress that results.
-	events := []event.Event{event.WaitingEvent(await.Wait())}
+	events := []event.Event{grammar.WaitingEvent(await.Wait())}
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal != nil || err != nil {
 		return command.Result{Refusal: refusal}, err

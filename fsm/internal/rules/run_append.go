@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -88,7 +89,7 @@ func checkEpoch(r *stored.Run, epoch *event.Epoch) event.Refusal {
 }
 
 // writeBatch stores a batch that has passed all checks. r must be the copy that [writableRun] returns.
-func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck, walk *event.Walk) (command.Result, error) {
+func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producerCheck, walk *grammar.Walk) (command.Result, error) {
 	first := r.Tail
 	for i := range b.Events {
 		e := &b.Events[i]

@@ -7,6 +7,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -37,7 +39,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 	}
 	// Only an event that writes or lists tool calls, or raises or resumes an interrupt, can affect another run's approval.
 	for n := range events {
-		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
+		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || interrupts.ListsMessages(e) {
 			return checkApprovalsBehind(tx, r, events)
 		}
 	}
@@ -60,7 +62,7 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 	if err != nil {
 		return nil, err
 	}
-	decisions := event.DecisionsOf(started.Raw)
+	decisions := interrupts.DecisionsOf(started.Raw)
 	for _, resume := range dialogue.Decisions {
 		i := all[stored.FingerprintOf(resume.InterruptID)]
 		// A cancellation or a plain no lets no tool run.
@@ -131,8 +133,8 @@ func hasCall(tx *transaction, r *stored.Run, call string) (bool, error) {
 		return false, err
 	}
 	// A walk follows a run's events through the grammar. This one gets no new events: it only tells which calls the run has.
-	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
-	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
+	walk := grammar.NewWalk(r.Progress(), grammar.Rules{Used: used.Has})
+	return slices.ContainsFunc(interrupts.SpellingsOfCall(call), walk.HasCall), nil
 }
 
 // hasWrittenSince reports whether the open run r has written an event since the other run began. r must have events. It reads r's last

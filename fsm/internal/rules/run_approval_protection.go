@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -87,7 +88,7 @@ func writesCall(tx *transaction, e *event.Event) bool {
 func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) (bool, error) {
 	// A call matters only in a run before the approving one. Its id can be spelled with a suffix, such as "c1--2".
 	if writesCall(tx, e) {
-		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
+		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(interrupts.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
 	// Dialogue.Asked has the ids of the interrupts that the event raises.
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Raised, i.ID) {
@@ -99,7 +100,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 		return i.Pinned && !mayRepeatInterrupts(r), nil
 	}
 	// The same interrupt id for another call.
-	if event.CallsOfInterrupts(e.Raw)[i.ID] != i.Call {
+	if interrupts.CallsOfInterrupts(e.Raw)[i.ID] != i.Call {
 		return true, nil
 	}
 	return meansOlderCall(tx, r, i)

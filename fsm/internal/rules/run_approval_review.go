@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -19,14 +20,14 @@ func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error 
 		return nil
 	}
 	for n := range events {
-		if !event.ListsMessages(&events[n]) {
+		if !interrupts.ListsMessages(&events[n]) {
 			continue
 		}
 		// A thread without interrupts has no reviews, so it needs no count.
 		if head, err := tx.state.FindThread(r.Thread); err != nil || head.Interrupts == 0 {
 			return err
 		}
-		if event.ListsCalls(&events[n]) {
+		if interrupts.ListsCalls(&events[n]) {
 			t, err := writableThread(tx, r.Thread)
 			if err != nil {
 				return err
@@ -42,6 +43,6 @@ func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error 
 // proposes such an event notes in CallsReview how many approvals the thread had. If the number differs now, it has missed one.
 func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool {
-		return e.Header.CallsReview != t.CallsReview() && event.ListsCalls(&e)
+		return e.Header.CallsReview != t.CallsReview() && interrupts.ListsCalls(&e)
 	})
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -92,7 +94,7 @@ func startNewRun(tx *transaction, position int, c *command.CreateRun, caller, re
 	r.Recorded = event.RecordedTimes{StartedAt: min(c.Recorded.StartedAt, tx.now), DurationMs: c.Recorded.DurationMs}
 	// Check the RUN_STARTED before anything changes. If the command has none, both variables stay nil.
 	var events []event.Event
-	var grammar *event.Walk // the state of the run's grammar after events
+	var grammar *grammar.Walk // the state of the run's grammar after events
 	if c.Started != nil {
 		events = []event.Event{*c.Started}
 		var refusal event.Refusal
@@ -102,7 +104,7 @@ func startNewRun(tx *transaction, position int, c *command.CreateRun, caller, re
 		if refusal, err = checkInheritance(tx, r, c.Metadata, events, c.Sender); refusal != nil || err != nil {
 			return command.Result{Refusal: refusal}, err
 		}
-		r.Independent = r.Tagged && event.IsIndependent(c.Started.Raw)
+		r.Independent = r.Tagged && interrupts.IsIndependent(c.Started.Raw)
 	}
 
 	// Nothing is refused from here on. Decide which hosts get the run and when, and store it.

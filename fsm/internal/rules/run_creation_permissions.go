@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -83,7 +84,7 @@ func checkDecisionSender(tx *transaction, c *command.CreateRun, decisions []even
 			agent, continuesCall = interrupted.Agent(), interrupted.Caller() != ""
 		}
 		// The decision only cancels the interrupt, and sends no data to any agent.
-		dismissed := resume.Cancelled && !event.DecisionHasPayload(c.Started.Raw, interrupt.ID)
+		dismissed := resume.Cancelled && !interrupts.DecisionHasPayload(c.Started.Raw, interrupt.ID)
 		switch {
 		// The request chooses another agent than that of the first interrupt, or sends data that is meant for another agent.
 		case c.Agent != "" && c.Agent != agent, interrupted.Agent() != agent && !dismissed:

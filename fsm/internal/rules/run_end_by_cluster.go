@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -24,7 +25,7 @@ func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes 
 	r = writableRun(tx, r)
 	first := r.Tail
 	// The walk checks each event against the grammar, and tracks what is still open.
-	walk := event.NewWalk(r.Progress(), event.Rules{})
+	walk := grammar.NewWalk(r.Progress(), grammar.Rules{})
 	closers, status := r.Closers(status, tx.level)
 	for _, e := range closers {
 		if reason := walk.Take(&e.Header); reason != "" {

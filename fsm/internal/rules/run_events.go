@@ -3,6 +3,7 @@ package rules
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -12,7 +13,7 @@ import (
 // checkEvents rejects events that do not fit the run's grammar, and decisions on interrupts that are not open.
 // [concludeEvents] needs the result. sender is the credential of a command that creates the run with these events, if the
 // cluster is secure. It is nil for an append.
-func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (*event.Walk, event.Refusal, error) {
+func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (*grammar.Walk, event.Refusal, error) {
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal == nil && err == nil {
 		refusal, err = checkInterruptRefs(tx, r, events, sender)
@@ -23,16 +24,16 @@ func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *e
 	return walk, refusal, err
 }
 
-// walkEvents checks the events against the run's grammar. An [event.Walk] does that one event after the other, on a copy of the
+// walkEvents checks the events against the run's grammar. An [grammar.Walk] does that one event after the other, on a copy of the
 // run's progress, such as its open messages. The returned walk has the progress after the events, and the run is not changed.
-func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Walk, event.Refusal, error) {
+func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*grammar.Walk, event.Refusal, error) {
 	// The callback cannot return an error. So it leaves a failed read here, which is checked after each event.
 	var readErr error
 	// Used says whether the run has had an id before. Reuse lets the run start such an id again, unless it is still open. Clusters
 	// below LevelAgentStreams forbid that.
-	w := event.NewWalk(r.Progress(), event.Rules{
+	w := grammar.NewWalk(r.Progress(), grammar.Rules{
 		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= command.LevelAgentStreams,
-		Used: func(h event.IDHash) bool {
+		Used: func(h grammar.IDHash) bool {
 			ids, err := tx.state.UsedIDs(r)
 			if err != nil {
 				readErr = err
@@ -84,7 +85,7 @@ func addEvent(tx *transaction, r *stored.Run, raw []byte) {
 
 // concludeEvents updates the run after events that [checkEvents] accepted were added, beginning at offset first. r
 // must come from [writableRun]. sender is that of checkEvents.
-func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *event.Walk, sender *event.Sender) error {
+func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *grammar.Walk, sender *event.Sender) error {
 	if first == 0 {
 		if err := inheritFromResumed(tx, r, events, sender); err != nil {
 			return err

@@ -44,7 +44,7 @@ func metadataFields(object []byte) (all []metadataField) {
 	return all
 }
 
-// describesRequest reports whether runlog itself has set a field, for one run only: see [event.Import].
+// describesRequest reports whether runlog itself has set a field, for one run only: see [imports.Source].
 func (f metadataField) describesRequest() bool {
 	return strings.HasPrefix(f.name, "runlog.") || f.name == "import" && scan.Field(f.value, "digest") != nil
 }

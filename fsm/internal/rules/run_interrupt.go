@@ -3,6 +3,7 @@ package rules
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -43,9 +44,9 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 
 // recordDecisions closes the interrupts that e resumes. e is at offset at of r, and all has the interrupts of its thread t.
 func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
-	var decisions map[string]event.Decision
+	var decisions map[string]interrupts.Decision
 	if tx.level >= command.LevelConversations {
-		decisions = event.DecisionsOf(e.Raw)
+		decisions = interrupts.DecisionsOf(e.Raw)
 	}
 	for _, resume := range e.Header.Dialogue.Decisions {
 		i := *all[stored.FingerprintOf(resume.InterruptID)]
@@ -76,12 +77,12 @@ func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at e
 	raised := e.Header.Dialogue.Raised
 	var toolCalls map[string]string
 	if tx.level >= command.LevelConversations {
-		toolCalls = event.CallsOfInterrupts(e.Raw)
+		toolCalls = interrupts.CallsOfInterrupts(e.Raw)
 	}
 	// The terms of an interrupt say until when, by whom and how it can be resumed.
-	var terms map[string]event.Terms
+	var terms map[string]interrupts.Terms
 	if len(raised) > 0 && tx.level >= command.LevelRetries {
-		terms = event.TermsOfInterrupts(e.Raw)
+		terms = interrupts.TermsOfInterrupts(e.Raw)
 	}
 	for index, id := range raised {
 		replaced := all[stored.FingerprintOf(id)]

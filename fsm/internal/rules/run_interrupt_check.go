@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -44,7 +45,7 @@ func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender
 			switch {
 			case seen[i.ID]:
 				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil
-			case i.Terms.ExpectsApproval && !resume.Cancelled && !event.DecisionIsClear(&events[n], i.ID):
+			case i.Terms.ExpectsApproval && !resume.Cancelled && !interrupts.DecisionIsClear(&events[n], i.ID):
 				return &event.InvalidEvent{Index: n, Reason: "input.resume[" + strconv.Itoa(at) + "] " + needsDecision}, nil
 			}
 			seen[i.ID] = true
@@ -68,7 +69,7 @@ func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.In
 	case i.Status != event.InterruptPending && !mayRepeat:
 		return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
 	// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
-	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || event.DecisionHasPayload(started, i.ID)):
+	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || interrupts.DecisionHasPayload(started, i.ID)):
 		return &event.DecisionForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: r.Thread}}, nil
 	case late:
 		return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil

@@ -1,20 +1,22 @@
 package rules
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// recordNeeds notes which earlier runs the events say that r needs: see [event.NeededRun]. It ignores a name that is no earlier run
+// recordNeeds notes which earlier runs the events say that r needs: see [neededRun]. It ignores a name that is no earlier run
 // of the thread, because retention has nothing to keep for it. r must come from [writableRun].
 func recordNeeds(tx *transaction, r *stored.Run, events []event.Event) error {
 	if !r.Tagged { // the run began below command.LevelSafeDefaults
 		return nil
 	}
 	for i := range events {
-		id := event.NeededRun(&events[i])
+		id := neededRun(&events[i])
 		if id == "" {
 			continue
 		}
@@ -36,4 +38,16 @@ func recordNeeds(tx *transaction, r *stored.Run, events []event.Event) error {
 		tx.effect(r.Needs, uint64(t.Dependent))
 	}
 	return nil
+}
+
+// neededRunField is the field of a step record with which a run names the oldest run of its thread that it needs.
+const neededRunField = "needsRun"
+
+// neededRun returns the run that a step record names as needed, or "". A run can store only the changes of a state that earlier
+// runs have stored. Retention then keeps the named run and all later ones, as long as it keeps the run with this record.
+func neededRun(e *event.Event) event.RunID {
+	if e.Header.Type != event.TypeRaw || !bytes.Contains(e.Raw, []byte(neededRunField)) || !event.IsStepRecord(e.Raw) {
+		return ""
+	}
+	return event.RunID(scan.TextField(scan.Field(e.Raw, "event"), neededRunField))
 }

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -9,7 +10,7 @@ import (
 // something that an event has begun and no event has ended yet, such as a message or a tool call.
 
 // advanceRun stores the progress that a walk has reached after new events. If the last one is a terminal event, it ends the run.
-func advanceRun(tx *transaction, r *stored.Run, w *event.Walk, events []event.Event) error {
+func advanceRun(tx *transaction, r *stored.Run, w *grammar.Walk, events []event.Event) error {
 	diffSpans(tx, r.SID, r.Open, w.Spans)
 	r.Started, r.Open, r.LastSeq = w.Started, w.Spans, w.LastSeq
 	if len(w.Added) > 0 {
@@ -27,7 +28,7 @@ func advanceRun(tx *transaction, r *stored.Run, w *event.Walk, events []event.Ev
 
 // diffSpans stores the spans that differ. Both lists are sorted by Seq. For most events nothing changes, and both lists
 // share their storage.
-func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
+func diffSpans(tx *transaction, s stored.StreamID, old, now []grammar.Span) {
 	if len(old) == len(now) && (len(old) == 0 || &old[0] == &now[0]) {
 		return
 	}
@@ -51,7 +52,7 @@ func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
 }
 
 // addUsedIDs stores ids that a run has used for the first time. The head keeps their count and their XOR, by which a lost id is noticed.
-func addUsedIDs(tx *transaction, r *stored.Run, added []event.IDHash) error {
+func addUsedIDs(tx *transaction, r *stored.Run, added []grammar.IDHash) error {
 	ids, err := tx.state.UsedIDs(r)
 	if err != nil {
 		return err

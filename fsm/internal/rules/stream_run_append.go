@@ -3,6 +3,7 @@ package rules
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -74,7 +75,7 @@ func mayWrite(r *stored.Run, c *command.AppendRunStream) event.Refusal {
 
 // admitMessages makes the checks of an append that depend on its events, and returns the state of the grammar after them. That
 // is nil if there are no events.
-func admitMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*event.Walk, event.Refusal, error) {
+func admitMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*grammar.Walk, event.Refusal, error) {
 	grammar, refusal, err := checkMessages(tx, r, m)
 	if refusal != nil || err != nil {
 		return nil, refusal, err
@@ -93,7 +94,7 @@ func admitMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*eve
 }
 
 // writeMessages applies an accepted append or close. r must be the overlay's copy of the run, which may be changed.
-func writeMessages(tx *transaction, r *stored.Run, c *command.AppendRunStream, producer *producerCheck, grammar *event.Walk) (command.Result, error) {
+func writeMessages(tx *transaction, r *stored.Run, c *command.AppendRunStream, producer *producerCheck, grammar *grammar.Walk) (command.Result, error) {
 	first := r.Tail
 	addMessages(tx, r, &c.Messages)
 	r.UpdatedAt = tx.now

@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -13,7 +14,7 @@ import (
 
 // checkMessages checks messages against the run's framing and its grammar. It returns the state of the grammar after them, or nil
 // if there are none.
-func checkMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*event.Walk, event.Refusal, error) {
+func checkMessages(tx *transaction, r *stored.Run, m *command.RunMessages) (*grammar.Walk, event.Refusal, error) {
 	if len(m.Events) == 0 {
 		return nil, nil, nil
 	}

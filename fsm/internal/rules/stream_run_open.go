@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -106,7 +107,7 @@ func threadAndParentOf(c *command.OpenRunStream) (event.ThreadID, event.RunID) {
 }
 
 // addRunStream stores a new run that has passed all checks. grammar is the state of its grammar, or nil if it has no events.
-func addRunStream(tx *transaction, r *stored.Run, c *command.OpenRunStream, grammar *event.Walk) (command.Result, error) {
+func addRunStream(tx *transaction, r *stored.Run, c *command.OpenRunStream, grammar *grammar.Walk) (command.Result, error) {
 	// planRun decides which hosts can claim the run, and what it waits for.
 	if err := planRun(tx, r, &command.CreateRun{Holder: c.Holder}, c.Messages.Events); err != nil {
 		return command.Result{}, err

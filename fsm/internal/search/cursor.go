@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -28,13 +29,13 @@ func parseSearchCursor(text string) (*searchCursor, error) {
 	}
 	parts := strings.Split(text, "-")
 	if len(parts) != 3 {
-		return nil, event.ErrBadCursor
+		return nil, reads.ErrBadCursor
 	}
 	started, startedErr := strconv.ParseUint(parts[0], 10, 62)
 	run, runErr := strconv.ParseUint(parts[1], 16, 64)
 	passed, passedErr := strconv.ParseUint(parts[2], 10, 31)
 	if startedErr != nil || runErr != nil || passedErr != nil {
-		return nil, event.ErrBadCursor
+		return nil, reads.ErrBadCursor
 	}
 	return &searchCursor{event.Time(started), run, int(passed)}, nil
 }

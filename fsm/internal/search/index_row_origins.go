@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -72,7 +73,7 @@ func newOriginFinder(s *state.State) *originFinder {
 
 func (f *originFinder) of(r *stored.Run) (*runOrigins, error) {
 	// An open run in a child's thread can still join the call, with its last event.
-	run := &runOrigins{sid: event.SID(r.SID), isUnsettled: !r.Ended() && event.IsCallThread(r.Thread)}
+	run := &runOrigins{sid: event.SID(r.SID), isUnsettled: !r.Ended() && childrun.IsCallThread(r.Thread)}
 	f.known[origin{r.ID, r.Thread}] = run
 	for o := range originsOf(r) {
 		direct, err := f.find(o)

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -67,7 +68,7 @@ func knownValidity(slot *indexSlot) *rowValidity {
 func addRow(validity *rowValidity, cat *index.Catalog, row int, r *stored.Run) {
 	validity.live.Add(row)
 	validity.dead--
-	if _, imported := event.ImportOf(r.Metadata); imported {
+	if _, imported := imports.SourceOf(r.Metadata); imported {
 		validity.imported.Add(row)
 	}
 	if !r.Recorded.IsZero() {

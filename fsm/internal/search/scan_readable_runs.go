@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -20,16 +21,16 @@ import (
 // So "after a cursor" means older. A grant is one entry of what a caller may read: a prefix of ids, a thread, or a set of runs.
 
 // readable reports whether a caller may read the run.
-func readable(r read.ListedRun, may *event.Readable) bool {
+func readable(r read.ListedRun, may *reads.Readable) bool {
 	return readableThread(r.Thread, may) || slices.Contains(may.Runs, r.ID) || hasGrantedPrefix(string(r.ID), may)
 }
 
 // readableThread reports whether a caller may read the thread. A grant can also cover a run without its thread.
-func readableThread(id event.ThreadID, may *event.Readable) bool {
+func readableThread(id event.ThreadID, may *reads.Readable) bool {
 	return slices.Contains(may.Threads, id) || hasGrantedPrefix(string(id), may)
 }
 
-func hasGrantedPrefix(id string, may *event.Readable) bool {
+func hasGrantedPrefix(id string, may *reads.Readable) bool {
 	return slices.ContainsFunc(may.Prefixes, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
 }
 
@@ -46,7 +47,7 @@ func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err 
 
 // readableRuns returns the runs after a cursor that a caller may read, the newest first. It uses all of the filter
 // except its tool. It lists the runs of each grant separately, so the runs of other callers cost nearly no time.
-func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
+func readableRuns(ctx context.Context, s *state.State, may *reads.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
 	var lists []read.RunSequence
 	// add adds the list for one grant.
 	add := func(granted string, thread event.ThreadID, among map[event.RunID]event.Epoch) {

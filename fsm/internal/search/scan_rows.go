@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -79,7 +80,7 @@ func (r *foundRun) isImported() bool {
 	if r.head.Run == nil {
 		return r.imported
 	}
-	_, imported := event.ImportOf(r.head.Metadata)
+	_, imported := imports.SourceOf(r.head.Metadata)
 	return imported
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
@@ -20,12 +21,12 @@ type foundSequence = iter.Seq2[*foundRun, error]
 // runs returns the runs that the caller may read and that pass the filter, from the cursor after on, the newest first. These are
 // the runs of [readableRuns], with their rows. If no run is left out because of its ids or its metadata, it reads the rows
 // instead of the heads, which is many times faster.
-func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
+func (sc *scan) runs(ctx context.Context, may *reads.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
 	return sc.siftedRuns(ctx, may, f, nil, after)
 }
 
 // siftedRuns is [scan.runs] without most of the runs that cannot pass inherited, which can be nil.
-func (sc *scan) siftedRuns(ctx context.Context, may *event.Readable, f *event.RunFilter, inherited *inheritedFilter, after stored.StreamID) foundSequence {
+func (sc *scan) siftedRuns(ctx context.Context, may *reads.Readable, f *event.RunFilter, inherited *inheritedFilter, after stored.StreamID) foundSequence {
 	return func(yield func(*foundRun, error) bool) {
 		w := rowWalk{scan: sc, may: may, filter: f, takesAllIDs: takesAllIDs(may, f), yield: yield}
 		// The state has short lists of the runs of a thread, of a label, and of the open ones.
@@ -55,14 +56,14 @@ func (sc *scan) siftedRuns(ctx context.Context, may *event.Readable, f *event.Ru
 }
 
 // takesAllIDs reports whether no run is left out because of its id or its thread.
-func takesAllIDs(may *event.Readable, f *event.RunFilter) bool {
+func takesAllIDs(may *reads.Readable, f *event.RunFilter) bool {
 	return slices.Contains(may.Prefixes, "") && f.Prefix == "" && f.ThreadPrefix == "" && f.ThreadID == ""
 }
 
 // rowWalk is the state of [scan.runs]. Its methods return false if the sequence has ended.
 type rowWalk struct {
 	*scan
-	may         *event.Readable
+	may         *reads.Readable
 	filter      *event.RunFilter
 	takesAllIDs bool
 	sieve       sieve // can be nil
@@ -205,7 +206,7 @@ func (w *rowWalk) yieldUnindexed(ctx context.Context, list *[]stored.StreamID, a
 // offer yields a run if it passes the filter.
 func (w *rowWalk) offer(ctx context.Context, r *foundRun) bool {
 	f := w.filter
-	if f.Status != "" && f.Status != r.status || !event.InPeriod(r.startedAt, f.Since, f.Until) {
+	if f.Status != "" && f.Status != r.status || !reads.InPeriod(r.startedAt, f.Since, f.Until) {
 		return !w.isBeforePeriod(r.loggedAt)
 	}
 	if !w.takesAllIDs {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -25,8 +26,8 @@ import (
 // Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
 // run comes first. The page ends early after [Settings.ScanTime] or after some requests to the archive, but only between two
 // runs. It also ends when its hits are large. The result depends only on runs that the caller may read. If q.Cursor does not come from a search, the error is
-// [event.ErrBadCursor].
-func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error) {
+// [reads.ErrBadCursor].
+func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may reads.Readable) (event.SearchPage, error) {
 	q.Tool = event.ShortName(q.Tool)
 	s := search{query: q, may: &may, page: event.SearchPage{Hits: []event.Hit{}}, earlier: make(map[stored.StreamID]*runMatches)}
 	if s.query.Limit = min(q.Limit, event.MaxSearchLimit); q.Limit <= 0 {
@@ -53,7 +54,7 @@ type search struct {
 	query       event.SearchQuery
 	words       *words.Query
 	lookup      *index.Query
-	may         *event.Readable
+	may         *reads.Readable
 	earlier     map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
 	cachedBytes int                             // the size of the matches in earlier
 	page        event.SearchPage

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -29,7 +30,7 @@ func (s *search) candidates(ctx context.Context, after stored.StreamID) (foundSe
 		return s.runs(ctx, s.may, &withoutMetadata, after), nil
 	}
 	ownValues := readableRuns(ctx, s.finder.state, s.may, &s.query.RunFilter, after)
-	ofThreads := readableRuns(ctx, s.finder.state, &event.Readable{Threads: threads}, &withoutMetadata, after)
+	ofThreads := readableRuns(ctx, s.finder.state, &reads.Readable{Threads: threads}, &withoutMetadata, after)
 	return func(yield func(*foundRun, error) bool) {
 		for r, err := range mergeRuns(ownValues, ofThreads) {
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
@@ -17,7 +18,7 @@ import (
 // several runs, so the calls are counted thread by thread: see stats_thread_calls.go.
 
 // Stats is [Finder.StatsBy] for a query that has only a filter, and for a caller whose runs all pass on their values.
-func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
+func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may reads.Readable) (event.Stats, error) {
 	return f.StatsBy(ctx, event.StatsQuery{RunFilter: filter}, may, func(event.Verb, event.RunID, event.ThreadID) bool { return true })
 }
 
@@ -26,7 +27,7 @@ func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Re
 // started in the same millisecond. So a request with the result's Since as its Until continues exactly there.
 //
 // allows decides about the runs that pass on values, and about exceptions.
-func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may event.Readable, allows event.Allows) (event.Stats, error) {
+func (f *Finder) StatsBy(ctx context.Context, q event.StatsQuery, may reads.Readable, allows reads.Allows) (event.Stats, error) {
 	intervals, err := newIntervals(&q)
 	if err != nil {
 		return event.Stats{}, err
@@ -65,7 +66,7 @@ type statsRequest struct {
 	filter    *event.RunFilter
 	inherited *inheritedFilter // replaces filter.Metadata and filter.Agent
 	walked    *event.RunFilter // filter without what inherited replaces
-	may       *event.Readable
+	may       *reads.Readable
 
 	sum         *projection.Statistics
 	pricing     *pricing

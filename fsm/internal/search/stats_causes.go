@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
@@ -31,7 +32,7 @@ type causeDetails struct {
 type textCounts map[string]uint64
 
 // visibleFailure returns what the caller may know about the failure of a run. head.Run is nil if the run was just deleted.
-func visibleFailure(tally *projection.Tally, head read.ListedRun, allows event.Allows) (_ projection.TalliedFailure, isHidden bool) {
+func visibleFailure(tally *projection.Tally, head read.ListedRun, allows reads.Allows) (_ projection.TalliedFailure, isHidden bool) {
 	failure := stored.OrZero(tally.Failure)
 	if head.Run == nil || !allows(event.MayWrite, head.ID, head.Thread) {
 		return projection.TalliedFailure{Code: failure.Code, Message: failure.Message}, true

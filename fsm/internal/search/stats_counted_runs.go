@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/internal/memory"
 )
@@ -12,7 +13,7 @@ import (
 // CountedRuns is [read.RunReader.Runs] with three filters of the statistics: the tool, the cause, and inherited values. So it lists
 // the runs behind their figures. It checks run by run. allows decides about the runs that pass on values, and about exceptions. If it
 // needs the tally of a run that the archive does not give, the error is [event.ErrArchiveUnavailable].
-func (f *Finder) CountedRuns(ctx context.Context, q event.RunQuery, allows event.Allows) (runs []event.Run, next string, err error) {
+func (f *Finder) CountedRuns(ctx context.Context, q event.RunQuery, allows reads.Allows) (runs []event.Run, next string, err error) {
 	sc, tool := f.newScan(f.throttle.begin()), event.ShortName(q.Tool)
 	defer sc.pace.end()
 	var inherited *inheritedFilter

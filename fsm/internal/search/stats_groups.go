@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -13,7 +15,7 @@ import (
 type groups struct {
 	by     event.Grouping
 	scan   *scan
-	allows event.Allows
+	allows reads.Allows
 	values *inheritedValues // for the groups by agent and by metadata
 
 	byKey map[groupKey]*group
@@ -36,7 +38,7 @@ type group struct {
 	cause *causeDetails // only for [event.ByCause]
 }
 
-func newGroups(by event.Grouping, sc *scan, allows event.Allows) *groups {
+func newGroups(by event.Grouping, sc *scan, allows reads.Allows) *groups {
 	if by == "" {
 		return nil
 	}
@@ -72,7 +74,7 @@ func (all *groups) of(ctx context.Context, r *foundRun, thread []byte, tally *pr
 // rowDecidesAgent reports whether a run cannot inherit an agent. Its head, which costs many times its row, is then not needed.
 // A retry gets its agent when it is created.
 func rowDecidesAgent(tally *projection.Tally, thread []byte) bool {
-	return tally.Agent != "" || !tally.Resumes() && !event.IsCallThread(event.ThreadID(thread))
+	return tally.Agent != "" || !tally.Resumes() && !childrun.IsCallThread(event.ThreadID(thread))
 }
 
 // size estimates the bytes of the groups in a response.

@@ -5,6 +5,8 @@ import (
 	"iter"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -32,7 +34,7 @@ func labelReader(name string) func(*stored.Run) optionalText {
 // retries, or else that of its caller. A run that is deleted or that the credential may not read passes on nothing.
 type inheritedValues struct {
 	scan    *scan
-	allows  event.Allows
+	allows  reads.Allows
 	ownOf   func(*stored.Run) optionalText
 	origins map[origin]optionalText // a cache
 }
@@ -50,7 +52,7 @@ func originsOf(r *stored.Run) iter.Seq[origin] {
 			return
 		}
 		if r.Caller() != "" {
-			yield(origin{r.Caller(), event.CallerThread(r.Thread)})
+			yield(origin{r.Caller(), childrun.CallerThread(r.Thread)})
 		}
 	}
 }
@@ -58,7 +60,7 @@ func originsOf(r *stored.Run) iter.Seq[origin] {
 // maxCachedOrigins can be small, because the runs of one work start at about the same time.
 const maxCachedOrigins = 4096
 
-func newInheritedValues(sc *scan, allows event.Allows, ownOf func(*stored.Run) optionalText) *inheritedValues {
+func newInheritedValues(sc *scan, allows reads.Allows, ownOf func(*stored.Run) optionalText) *inheritedValues {
 	return &inheritedValues{scan: sc, allows: allows, ownOf: ownOf, origins: make(map[origin]optionalText)}
 }
 
@@ -110,7 +112,7 @@ type wantedValue struct {
 	values *inheritedValues
 }
 
-func newInheritedFilter(labels event.Labels, agent event.AgentName, sc *scan, allows event.Allows) *inheritedFilter {
+func newInheritedFilter(labels event.Labels, agent event.AgentName, sc *scan, allows reads.Allows) *inheritedFilter {
 	var wanted []wantedValue
 	for name, text := range labels.All() {
 		label := event.NewLabels(map[string]string{name: text})

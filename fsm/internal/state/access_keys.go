@@ -7,13 +7,14 @@ import (
 	"sync"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // AccessKeys are all access keys. Apply replaces keys and never changes one.
 type AccessKeys struct {
 	mu      sync.RWMutex
-	byID    map[event.KeyID]*event.Key
+	byID    map[event.KeyID]*command.Key
 	changed uint64 // see ChangedAt
 }
 
@@ -26,21 +27,21 @@ func (s *AccessKeys) ChangedAt() uint64 {
 }
 
 // Find returns a key, or nil. The caller must not change it.
-func (s *AccessKeys) Find(id event.KeyID) *event.Key {
+func (s *AccessKeys) Find(id event.KeyID) *command.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.byID[id]
 }
 
 // All returns all keys in the order of their ids. The caller must not change them.
-func (s *AccessKeys) All() []*event.Key {
+func (s *AccessKeys) All() []*command.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.SortedFunc(maps.Values(s.byID), func(a, b *event.Key) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	return slices.SortedFunc(maps.Values(s.byID), func(a, b *command.Key) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
 // Set adds or replaces a key. index is that of the log entry.
-func (s *AccessKeys) Set(k *event.Key, index uint64) {
+func (s *AccessKeys) Set(k *command.Key, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byID[k.ID], s.changed = k, index
@@ -55,14 +56,14 @@ func (s *AccessKeys) Remove(id event.KeyID, index uint64) {
 }
 
 // replace replaces all keys by those of a state that includes the log up to index.
-func (s *AccessKeys) replace(all map[event.KeyID]*event.Key, index uint64) {
+func (s *AccessKeys) replace(all map[event.KeyID]*command.Key, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byID, s.changed = all, index
 }
 
 // Count returns the number of keys that match.
-func (s *AccessKeys) Count(matches func(*event.Key) bool) (n int) {
+func (s *AccessKeys) Count(matches func(*command.Key) bool) (n int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, k := range s.byID {

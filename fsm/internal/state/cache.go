@@ -5,6 +5,8 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/memory"
 )
@@ -49,7 +51,7 @@ type Cache struct {
 	// Reopenings has what each read of a thread with interrupts needs to know about its ended runs.
 	Reopenings *memory.Cache[event.ThreadID, Reopenings]
 	// Decisions has the decisions of those runs, by the ids of their interrupts. The key has no offset and no id.
-	Decisions *memory.Cache[InterruptTextKey, map[string]event.Decision]
+	Decisions *memory.Cache[InterruptTextKey, map[string]interrupts.Decision]
 	// ThreadRuns has the heads in Badger of the threads whose projections were read last. It needs the state's lock.
 	ThreadRuns *memory.Cache[event.ThreadID, ThreadRuns]
 	// Pending has the interrupts that have no decision yet.
@@ -58,7 +60,7 @@ type Cache struct {
 	// Only the goroutine that applies entries uses the remaining fields. Unlike the others, each of their values is complete: it
 	// includes the changes that are not flushed yet. used has the hashes of the message and call ids that a run has used, and
 	// usedIDs is their total number.
-	used      simplelru.LRUCache[stored.StreamID, *stored.HashSet[event.IDHash]]
+	used      simplelru.LRUCache[stored.StreamID, *stored.HashSet[grammar.IDHash]]
 	usedIDs   int
 	producers simplelru.LRUCache[stored.StreamID, map[event.ProducerID]*stored.Producer]
 
@@ -102,10 +104,10 @@ func newCache() *Cache {
 		Terminals:      memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
 		InterruptTexts: memory.NewCache[InterruptTextKey, InterruptText](cachedInterruptBytes),
 		Reopenings:     memory.NewCache[event.ThreadID, Reopenings](cachedInterruptBytes),
-		Decisions:      memory.NewCache[InterruptTextKey, map[string]event.Decision](cachedInterruptBytes),
+		Decisions:      memory.NewCache[InterruptTextKey, map[string]interrupts.Decision](cachedInterruptBytes),
 		ThreadRuns:     memory.NewCache[event.ThreadID, ThreadRuns](cachedThreadRunBytes),
 	}
-	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
+	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[grammar.IDHash]) { c.usedIDs -= ids.Len() }))
 	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))
 	c.interrupts = must(simplelru.NewLRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt](cachedInterrupts, nil))
 	return c
@@ -121,7 +123,7 @@ func must[T any](v T, err error) T {
 
 // keepUsed keeps the ids of s in memory. If there is no space, it removes the sets that were not used for the longest
 // time.
-func (c *Cache) keepUsed(s stored.StreamID, ids *stored.HashSet[event.IDHash]) {
+func (c *Cache) keepUsed(s stored.StreamID, ids *stored.HashSet[grammar.IDHash]) {
 	c.used.Add(s, ids)
 	c.usedIDs += ids.Len()
 	for c.usedIDs > cachedUsedIDs && c.used.Len() > 1 {

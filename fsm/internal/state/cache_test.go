@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 )
 
@@ -24,7 +25,7 @@ func TestScansLeaveTheCachesOfLiveRuns(t *testing.T) {
 	m.FlushNow(t)
 	m.State.Cache.Runs().Purge()
 	m.State.Cache.Names().Purge()
-	allRuns := event.Readable{Prefixes: []string{""}}
+	allRuns := reads.Readable{Prefixes: []string{""}}
 	if page, err := m.Search(t.Context(), event.SearchQuery{Words: "word"}, allRuns); err != nil || len(page.Hits) == 0 {
 		t.Fatal(page.Hits, err)
 	}

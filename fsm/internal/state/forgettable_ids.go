@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -32,11 +33,11 @@ func Forgettable(s *State, id event.RunID, now event.Time) (stored.NameEntry, bo
 // MayBeCalledAgain reports whether a host can still repeat the call that has created a deleted child run. Its id must then stay in
 // use. Otherwise the repeated call would create the child again, and it would run a second time.
 func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, error) {
-	if !event.IsCallThread(event.ThreadID(id)) {
+	if !childrun.IsCallThread(event.ThreadID(id)) {
 		return false, nil
 	}
 	// The call can be repeated by each unfinished run in the caller's thread: one that is open, or waits for a decision.
-	thread := event.CallerThread(event.ThreadID(id))
+	thread := childrun.CallerThread(event.ThreadID(id))
 	// The check for retention can list these runs. It needs the thread's interrupts, and the time to tell which are still open.
 	callers, err := retentionCheck{state: s, interrupts: s.LoadInterrupts, timeOfDay: s.ClockLocked().TimeOfDay()}.unfinished(thread)
 	if err != nil {
@@ -83,7 +84,7 @@ func BeganBefore(s *State, work event.RunID, other stored.StreamID) (bool, error
 func FindCaller(s *State, child *stored.Run) (*stored.Run, error) {
 	r, err := findNamed(s, child.Caller())
 	// The caller's id was forgotten, and a run of another thread has it now.
-	if r != nil && hasForgotten(s) && r.Thread != event.CallerThread(child.Thread) {
+	if r != nil && hasForgotten(s) && r.Thread != childrun.CallerThread(child.Thread) {
 		return nil, nil
 	}
 	return r, err

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -72,7 +73,7 @@ func ThreadsOf(r *stored.Run) []event.ThreadID {
 	if r.Caller() == "" {
 		return []event.ThreadID{r.Thread}
 	}
-	return []event.ThreadID{r.Thread, event.CallerThread(r.Thread)}
+	return []event.ThreadID{r.Thread, childrun.CallerThread(r.Thread)}
 }
 
 // stays reports whether a run must not be purged, although its time or the number of runs would allow it. old says that its
@@ -97,7 +98,7 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 // stayedBeforeEndings is the older rule of stays, for a cluster below [command.LevelEndings]. It keeps a child while its
 // caller's thread has an open run, and a run with a pending interrupt until it is old.
 func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
-	if r.Caller() != "" && len(n.state.OpenRuns.InThread(event.CallerThread(r.Thread))) > 0 {
+	if r.Caller() != "" && len(n.state.OpenRuns.InThread(childrun.CallerThread(r.Thread))) > 0 {
 		return true, nil
 	}
 	if old {
@@ -132,7 +133,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	}
 	// An unfinished run in the caller's thread can still need the child's result, if its work began before the child. The
 	// runs are compared by their order of creation, because the caller itself can be purged.
-	unfinished, err := n.unfinished(event.CallerThread(r.Thread))
+	unfinished, err := n.unfinished(childrun.CallerThread(r.Thread))
 	for _, u := range unfinished {
 		if before, err := BeganBefore(n.state, u.Work(), r.SID); before || err != nil {
 			return true, err

@@ -6,7 +6,7 @@ import (
 )
 
 // A LangGraph chat stores its whole state in run A, and only the changes in B and C. So B and C name A as the oldest run that they
-// need: see [event.NeededRun]. They are its "dependents". Retention keeps A and B until the time of C is over, too.
+// need: see neededRun in the rules. They are its "dependents". Retention keeps A and B until the time of C is over, too.
 
 // neededByDependent reports whether r lies between a dependent that must stay usable and the oldest run that this one needs. It
 // reads the runs from the thread's newest dependent backwards, at most maxScannedRuns.

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -96,7 +97,7 @@ func (l *laterRunSearch) addLaterMessage(r *stored.Run, isIdle func(event.RunID)
 	switch {
 	case shouldPass && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
 		l.Passed = append(l.Passed, r.ID)
-		l.MovedOn = len(l.Passed) > event.MaxPassedRuns
+		l.MovedOn = len(l.Passed) > retries.MaxPassedRuns
 	case isNewTurn:
 		l.MovedOn = true
 	// r has only waited behind the failed run. It will run after the retry.

@@ -6,6 +6,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -105,11 +106,11 @@ func (l *runLookup) MemoryRun(s stored.StreamID) (*stored.Run, bool) {
 
 // UsedIDs returns the hashes of the ids, such as those of messages and tool calls, that the run's events have used. The grammar
 // needs them. Only the goroutine that applies entries can call it.
-func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[event.IDHash], error) {
+func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[grammar.IDHash], error) {
 	if ids, ok := l.Cache.used.Get(r.SID); ok {
 		return ids, nil
 	}
-	ids := new(stored.HashSet[event.IDHash])
+	ids := new(stored.HashSet[grammar.IDHash])
 	// Badger has nothing of a run that was created in an overlay.
 	if l.mayBeOnDisk(r.SID) {
 		err := stored.ScanUsed(l.Latest.Txn, r.SID, ids)

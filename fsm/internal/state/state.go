@@ -63,7 +63,7 @@ func New(packs PackSource, touchIndex func(event.SID), onFatal func(error)) *Sta
 	}
 	s := &State{
 		Packs: packs, TouchIndex: touchIndex, Tasks: make(Tasks, maxTasks),
-		AccessKeys: &AccessKeys{byID: map[event.KeyID]*event.Key{}}, onFatal: onFatal,
+		AccessKeys: &AccessKeys{byID: map[event.KeyID]*command.Key{}}, onFatal: onFatal,
 	}
 	s.Changed.L = &s.Mu
 	s.runLookup.layers, s.threadLookup.layers, s.streamLookup.layers = &s.layers, &s.layers, &s.layers

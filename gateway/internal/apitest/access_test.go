@@ -24,6 +24,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/test/testcluster"
@@ -32,7 +33,7 @@ import (
 )
 
 // rootKey is the operator's key, as a node reads it from its files.
-type rootKey struct{ event.AccessKey }
+type rootKey struct{ accesskey.Key }
 
 func (r rootKey) RootKey(id string) (ed25519.PublicKey, bool) {
 	public := r.Public()
@@ -44,7 +45,7 @@ type secure struct {
 	*testing.T
 	cluster *testcluster.Cluster
 	http    *http.Client
-	root    event.AccessKey
+	root    accesskey.Key
 	log     *bytes.Buffer
 	node    int // gets the requests
 }
@@ -60,7 +61,7 @@ func securedWith(t *testing.T, adjust func(*raftlog.Config), f func(*secure)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &secure{T: t, root: event.NewAccessKey(), log: new(bytes.Buffer)}
+		s := &secure{T: t, root: accesskey.New(), log: new(bytes.Buffer)}
 		logger := slog.New(slog.NewTextHandler(s.log, nil))
 		s.cluster = testcluster.Start(t, testcluster.Log(adjust), testcluster.API(func(cfg *gateway.Config) {
 			cfg.Access, cfg.Logger = access.New(access.Config{Roots: rootKey{s.root}, Logger: logger}), logger
@@ -145,7 +146,7 @@ func (s *secure) key(grants string) (id, key string) {
 // ticket signs a ticket as a program does, without a request.
 func (s *secure) ticket(key, grants string, life time.Duration) string {
 	s.Helper()
-	k, err := event.ParseAccessKey(key)
+	k, err := accesskey.Parse(key)
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -303,7 +304,7 @@ func rejected(s *secure, reads, writes []row, k, b string) {
 	s.must("DELETE", "/v1/keys/"+id, "")
 	expired := s.ticket(s.root.Text(), tenantGrants, time.Second)
 	time.Sleep(3 * time.Second)
-	stranger := event.NewAccessKey()
+	stranger := accesskey.New()
 	stranger.ID = s.root.ID
 	unsigned := func(alg string) string {
 		part := func(v string) string { return base64.RawURLEncoding.EncodeToString([]byte(v)) }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -143,10 +144,10 @@ func TestWrongFieldsOfJobs(t *testing.T) {
 
 func TestPriorityNeedsThePermissionOfALimit(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	const thread, high = `"thread":"a:t"`, `{"threadId":"a:t","priority":"high"}`
-	as := func(key event.AccessKey, grant string) []string { return bearer(ticketOf(t, key, "["+grant+"]")) }
+	as := func(key accesskey.Key, grant string) []string { return bearer(ticketOf(t, key, "["+grant+"]")) }
 	page := as(root, pageGrant(thread, ""))
 	h.problem(403, "forbidden", "POST", "/v1/runs", high, page...)
 	h.must(201, "POST", "/v1/runs", `{"threadId":"a:t","keepWaiting":true}`, page...)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway"
 )
 
@@ -86,7 +87,7 @@ func (withoutArchive) Run(context.Context, event.RunID) (event.Run, error) {
 // The node finds the thread of a run without its events. So a ticket for a thread can delete a run whose pack is lost.
 func TestAccessNeedsNoArchive(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root), func(cfg *gateway.Config) { cfg.Reader = withoutArchive{cfg.Reader.(*testNode)} })
 	ticket := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","write","create","delete"],"thread":"t"}]`)}
 	h.must(200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED","threadId":"t"},{"type":"RUN_FINISHED"}]`, "Authorization", "Bearer "+root.Text())

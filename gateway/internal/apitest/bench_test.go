@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
@@ -51,7 +52,7 @@ func BenchmarkAppendHandler(b *testing.B) {
 
 // BenchmarkSecureAppendHandler measures the same with access control.
 func BenchmarkSecureAppendHandler(b *testing.B) {
-	root, key := event.NewAccessKey(), event.NewAccessKey()
+	root, key := accesskey.New(), accesskey.New()
 	grants, err := event.ParseGrants([]byte(`[{"may":["write"],"prefix":""}]`))
 	if err != nil {
 		b.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // branchAnswer is the transcript of a branch.
@@ -92,7 +92,7 @@ func TestTheStateCountsDeletedRunsOfItsBranch(t *testing.T) {
 
 func TestATicketBeginsAndReadsABranch(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	with := func(grants string) []string { return []string{"Authorization", "Bearer " + ticketOf(t, root, grants)} }
 	user := with(`[{"may":["read","create"],"thread":"t"}]`)

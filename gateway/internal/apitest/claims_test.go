@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
@@ -72,7 +73,7 @@ const (
 // A node that stops ends the claims that wait. Their hosts are still there, and must get a response that they repeat.
 func TestStoppedClaimGetsAProblem(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.node.err = fmt.Errorf("%w: %w", raftlog.ErrUnavailable, context.Canceled)
 	h.problem(503, "unavailable", "POST", "/v1/claims", `{"holder":"h"}`, "Authorization", "Bearer "+root.Text())
@@ -253,7 +254,7 @@ func TestWrongFieldsOfWaitingRuns(t *testing.T) {
 
 func TestClaimsStayWithinTheirGrants(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := func(grants string) []string { return []string{"Authorization", "Bearer " + ticketOf(t, root, grants)} }
 	for _, run := range [][2]string{{"a:1", "a:t"}, {"b:1", "b:t"}, {"b:2", "b:u"}, {"b:3", "b:eu/t"}, {"b:eu/4", "b:eu/t"}} {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -48,13 +49,13 @@ func (n *disturbedNode) Messages(ctx context.Context, name event.StreamName, fro
 	return disturbed(n, from == 0, func() (command.StreamPage, error) { return n.testNode.Messages(ctx, name, from, most, bytes) })
 }
 
-func (n *disturbedNode) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, most, bytes int) (event.ThreadRecordPage, error) {
-	return disturbed(n, after.Offset == 0, func() (event.ThreadRecordPage, error) { return n.testNode.ThreadRecords(ctx, id, after, most, bytes) })
+func (n *disturbedNode) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, most, bytes int) (reads.ThreadRecordPage, error) {
+	return disturbed(n, after.Offset == 0, func() (reads.ThreadRecordPage, error) { return n.testNode.ThreadRecords(ctx, id, after, most, bytes) })
 }
 
 // Changes has small pages, so that a few runs are enough for several parts.
-func (n *disturbedNode) Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error) {
-	return disturbed(n, from == 0, func() (event.ChangePage, error) { return n.testNode.Changes(ctx, from, min(most, 1)) })
+func (n *disturbedNode) Changes(ctx context.Context, from event.Offset, most int) (reads.ChangePage, error) {
+	return disturbed(n, from == 0, func() (reads.ChangePage, error) { return n.testNode.Changes(ctx, from, min(most, 1)) })
 }
 
 func (n *disturbedNode) Backup(_ context.Context, w io.Writer) error {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -304,7 +305,7 @@ func TestEarlierStepsOnTheWire(t *testing.T) {
 
 func TestEarlierStepsNeedWrite(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.play("t", awaitingPayApproval+"b ok=1 +@c =@c fail\n r ok=1", bearer(root.Text())...)
 	for grants, status := range map[string]int{

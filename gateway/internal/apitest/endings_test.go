@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -74,7 +75,7 @@ func (h *harness) interruptIs(thread event.ThreadID, status string) {
 	h.has(h.get("/v1/threads/"+url.PathEscape(string(thread))), "interrupts.#.status", `["`+status+`"]`)
 }
 
-var threadOfX = event.CallOf("x").Thread("t")
+var threadOfX = childrun.CallOf("x").Thread("t")
 
 func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 	t.Parallel()
@@ -224,7 +225,7 @@ func TestExpiredInterruptEndsItsCall(t *testing.T) {
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.code", `"question_expired"`, "calls.0.cause.code", `"question_expired"`)
 	h.has(h.get("/v1/threads/"+child), "interrupts.#.status", `["cancelled","expired"]`)
 	h.problem(409, "interrupt_not_pending", "POST", "/v1/runs",
-		`{"threadId":"`+string(event.CallOf("x").Thread("t"))+`","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`)
+		`{"threadId":"`+string(childrun.CallOf("x").Thread("t"))+`","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`)
 }
 
 func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
@@ -233,7 +234,7 @@ func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
 	const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
 	h.end(child, asks)
 	for _, answer := range [][2]string{{"failed", agentFailed}, {"again", asks}} {
-		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(event.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(childrun.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
 		h.must(200, "POST", "/v1/runs/"+answer[0]+"/events", answer[1])
 	}
 	h.claimOne("")
@@ -256,7 +257,7 @@ func TestRetryAfterATimeoutNeedsForceIfAChildCleansUp(t *testing.T) {
 	h.node.elapse(time.Minute)
 	refused := func() {
 		t.Helper()
-		h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+		h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(childrun.CallOf(key).Thread("t"))+`"`)
 	}
 	refused() // the child has not stopped yet
 	h.problem(409, "run_ended", "POST", "/v1/runs/"+child+"/events", cancelled, "Run-Epoch", "1")
@@ -347,7 +348,7 @@ func TestCancelReachesBelowEndedChildren(t *testing.T) {
 		h.node.elapse(0)
 		h.must(202, "POST", "/v1/runs/a/cancel", "")
 		h.shows(childOf(threadOfX, "open"), "status", `"cancelled"`)
-		h.interruptIs(event.CallOf("asks").Thread(threadOfX), "cancelled")
+		h.interruptIs(childrun.CallOf("asks").Thread(threadOfX), "cancelled")
 		if !deleted {
 			h.shows(h.retry(childOf(threadOfX, "fails")), "status", `"cancelled"`)
 		}
@@ -423,7 +424,7 @@ func TestCancelSparesTheCleanupOfAChild(t *testing.T) {
 	refund := h.claimOne("refund")
 	h.has(h.host(200, 1, refund+"/calls", callX), "calls.0.ended", "false")
 	h.end(refund, raisesInterrupt)
-	h.resumeInterrupt(201, "answer", event.CallOf("refund").Thread(threadOfX))
+	h.resumeInterrupt(201, "answer", childrun.CallOf("refund").Thread(threadOfX))
 	h.has(h.claim(`,"agent":"refund"`), "runs.#.callerStatus", `["cancelled"]`)
 }
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestExport(t *testing.T) {
@@ -29,7 +29,7 @@ func TestExport(t *testing.T) {
 
 func TestMarkdownHasAnInterruptWithoutACall(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	admin := bearer(root.Text())
 	// The backticks of Markdown are apostrophes here.

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/gateway/internal/names"
 )
 
@@ -85,7 +86,7 @@ func TestThreadsWithoutChildren(t *testing.T) {
 	h.node.skip(1e9)
 	h.host(200, 1, h.claimOne("good")+"/calls", `{"calls":[{"key":"grandchild"}]}`)
 	h.end(h.claimOne("bad"), agentFailed)
-	h.enqueue("visitor", string(event.CallOf("x").Thread("t")), "")
+	h.enqueue("visitor", string(childrun.CallOf("x").Thread("t")), "")
 	for range 2 {
 		h.has(h.get("/v1/threads"), "threads.#", "6")
 		page := h.get("/v1/threads?children=none&limit=1")
@@ -106,7 +107,7 @@ func appliedFilters(method, path string) []string {
 
 func TestInterruptsOfAThread(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	for i, thread := range []string{"a:t", "a:u", "a:t"} {
 		events := strings.Replace(refundInterrupt(thread, ""), `"id":"q"`, fmt.Sprintf(`"id":"q%d"`, i), 1)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 const freeSupport = `{"agent":"support","onBusy":"enqueue","limit":{"key":"user-7","max":1},"metadata":{"plan":"free"}}`
@@ -20,9 +20,9 @@ func pageGrant(object, runs string) string {
 }
 
 // newKey creates a key with grants.
-func (h *harness) newKey(grants string, as []string) event.AccessKey {
+func (h *harness) newKey(grants string, as []string) accesskey.Key {
 	h.t.Helper()
-	key, err := event.ParseAccessKey(h.must(201, "POST", "/v1/keys", `{"grants":`+grants+`}`, as...).json(h.t, "key").(string))
+	key, err := accesskey.Parse(h.must(201, "POST", "/v1/keys", `{"grants":`+grants+`}`, as...).json(h.t, "key").(string))
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func (h *harness) write(run, events string, as []string) {
 
 func TestGrantFixesRuns(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	grants := "[" + pageGrant(`"prefix":"acme:u/"`, freeSupport) + "]"
 	for name, credential := range map[string]string{"ticket": ticketOf(t, root, grants), "key": h.newKey(grants, bearer(root.Text())).Text()} {
@@ -60,7 +60,7 @@ func TestGrantFixesRuns(t *testing.T) {
 // The ticket, its key and the key's creator all fix values. None of them gets more from another.
 func TestFixedRunsOfAChain(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	const own, thread = `"prefix":"acme:u/"`, `{"threadId":"acme:u/t"`
 	creator := h.newKey("["+pageGrant(own, `{"metadata":{"plan":"free"}}`)+`,{"may":["keys"]}]`, bearer(root.Text()))
@@ -82,7 +82,7 @@ func TestFixedRunsOfAChain(t *testing.T) {
 
 func TestResumesAndRetriesKeepTheirValues(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, "["+pageGrant(`"thread":"acme:t"`, freeSupport)+"]"))
 	free := bearer(ticketOf(t, root, "["+pageGrant(`"thread":"acme:t"`, "")+"]"))
@@ -110,7 +110,7 @@ func TestResumesAndRetriesKeepTheirValues(t *testing.T) {
 // With write, a grant still fixes what its credential creates: by appends, by calls, and afterwards by patches.
 func TestFixedRunsOfAWriter(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	host := bearer(ticketOf(t, root, `[{"may":["create","write"],"prefix":"acme:","runs":`+freeSupport+`}]`))
 	asHost := append([]string{"Run-Epoch", "1"}, host...)

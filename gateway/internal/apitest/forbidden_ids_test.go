@@ -4,14 +4,14 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // For a caller that may use one thread, all other runs are the same: those of other threads and tenants, deleted ones, and
 // those that never existed. The responses have the same status, headers and text, and the node asks the leader equally often.
 func TestForbiddenIsUnknown(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	operator := []string{"Authorization", "Bearer " + root.Text()}
 	for id, thread := range map[string]string{"acme:mine": "acme:42", "acme:other": "acme:43", "acme:deleted": "acme:43", "globex:x": "globex:t"} {

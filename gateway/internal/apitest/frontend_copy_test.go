@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
@@ -110,7 +112,7 @@ func changeThread(h *harness, random *rand.Rand, thread, next, other string, ste
 	case n == 9:
 		h.do("POST", path+"/cancel", "")
 	default:
-		view, err := h.node.Thread(h.t.Context(), event.ThreadID(thread), event.ThreadQuery{Limit: 1})
+		view, err := h.node.Thread(h.t.Context(), event.ThreadID(thread), reads.ThreadQuery{Limit: 1})
 		if err == nil && view.ActiveRun != nil {
 			end := []string{"", finished(), finished(), `{"type":"RUN_ERROR","message":"no"}`}[random.IntN(4)]
 			h.do("POST", "/v1/runs/"+url.PathEscape(string(view.ActiveRun.RunID))+"/events", said(fmt.Sprint("a", step%7), fmt.Sprint(step))+"\n"+end)
@@ -152,7 +154,7 @@ func askWithFile(run, file string) string {
 
 func TestAttachmentMarks(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	with := func(grants string) []string {
 		return []string{"Authorization", "Bearer " + ticketOf(t, root, grants), "Accept", "text/event-stream"}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/runs"
@@ -43,7 +44,7 @@ func TestKeysOfAnOpenNodeBelongToTheTenant(t *testing.T) {
 
 func TestKeysOfAFrontendBelongToItsThread(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
 	ids := map[string]bool{}
@@ -60,7 +61,7 @@ func TestKeysOfAFrontendBelongToItsThread(t *testing.T) {
 // A run from before level 10 has an id that follows from its key without a scope.
 func TestRepeatedRequestFindsARunWithAnUnscopedID(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	page := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
 	for name, c := range map[string]struct {
 		config []func(*gateway.Config)

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway/access"
 )
 
@@ -93,7 +94,7 @@ func TestInterruptExpectsAnApproval(t *testing.T) {
 
 func TestOnlyWritersApprove(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := func(sub string, verb event.Verb) []string {
 		ticket, _, err := access.NewTicket(root, []event.Grant{{May: []event.Verb{verb, event.MayCreate}, Prefix: new("a:")}}, sub, time.Now(), time.Hour)

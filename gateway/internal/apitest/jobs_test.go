@@ -6,7 +6,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // jobThread creates runs in a thread. A run and its interrupt have the same id.
@@ -163,7 +163,7 @@ func TestQueuedRunCancelsOnlyInterruptsOfItsJob(t *testing.T) {
 
 func TestMarksOfRequests(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	asRoot := bearer(root.Text())
 	asPage := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":""}]`))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/await"
@@ -275,7 +276,7 @@ func (n *testNode) Records(ctx context.Context, id event.RunID, from event.Offse
 	return page, err
 }
 
-func (n *testNode) Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+func (n *testNode) Thread(ctx context.Context, id event.ThreadID, q reads.ThreadQuery) (reads.ThreadView, error) {
 	if n.afterThread != nil {
 		defer n.afterThread()
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -12,7 +12,7 @@ import (
 func TestNullIsAnEmptyBody(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	doc, root := loadOpenAPI(t), event.NewAccessKey()
+	doc, root := loadOpenAPI(t), accesskey.New()
 	headers := append(bearer(root.Text()), "Run-Epoch", "1", "Content-Type", "application/json")
 	for path, item := range doc.Paths.Map() {
 		for method, op := range item.Operations() {

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // The description gives each number in a request's body the range that the gateway accepts.
 func TestOpenAPIRanges(t *testing.T) {
 	t.Parallel()
-	doc, root := loadOpenAPI(t), event.NewAccessKey()
+	doc, root := loadOpenAPI(t), accesskey.New()
 	h := start(t, secured(root), withSkips)
 	headers := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	const holder, grants = `"holder":"h",`, `"grants":[{"may":["observe"]}],`

@@ -19,7 +19,7 @@ import (
 	"github.com/getkin/kin-openapi/routers/gorillamux"
 
 	"github.com/runlog/runlog/docs"
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -328,7 +328,7 @@ func (c *conformance) access() {
 	c.check(200, "GET", "/v1/access", "")
 	c.check(201, "POST", "/v1/tickets", `{"grants":[{"may":["read"],"thread":"t"}]}`)
 	c.check(404, "GET", "/v1/keys", "")
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	c.h = start(c.h.t, secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text()}
 	c.check(200, "GET", "/v1/access", "", as...)

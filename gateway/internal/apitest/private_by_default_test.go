@@ -3,12 +3,12 @@ package apitest
 import (
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestTicketWithoutWriteStartsOnlyTheAgentThatItNames(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	for _, c := range []struct {
 		grants, agent string
@@ -58,7 +58,7 @@ func TestDeletionMustSayWhatHappensToChildren(t *testing.T) {
 
 func TestStateContinuesFromEarlierTurnsByDefault(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend := bearer(root.Text())
 	for _, id := range []string{"first", "second"} {

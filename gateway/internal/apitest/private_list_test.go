@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 const chatList = "/private-list?name=chat"
@@ -37,7 +37,7 @@ func TestAPrivateListKeepsItsBytes(t *testing.T) {
 
 func TestAPrivateListNeedsWriteOnAllItsRuns(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.twoSavingTurns(bearer(root.Text())...)
 	for grant, status := range map[string]int{

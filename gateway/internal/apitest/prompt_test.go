@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/projection"
@@ -69,7 +71,7 @@ type searchCounter struct {
 	searches atomic.Int32
 }
 
-func (c *searchCounter) StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error) {
+func (c *searchCounter) StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error) {
 	c.searches.Add(1)
 	return c.Reader.StepRecords(ctx, id, from, maxRecords, maxBytes)
 }
@@ -126,7 +128,7 @@ func TestCachesOfAForgottenRun(t *testing.T) {
 
 func TestStoredRepliesNeedWrite(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.must(200, "POST", "/v1/runs/acme:r1/events", userMessageIn("u1", `"Q"`)+storedReply("acme:r1-1-1", "SECRET")+finished(), bearer(root.Text())...)
 	h.must(200, "POST", "/v1/runs/acme:r2/events", userMessageIn("u2", `"Q"`), bearer(root.Text())...)

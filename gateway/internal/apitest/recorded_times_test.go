@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestRecordedTimesCountForFilters(t *testing.T) {
@@ -39,7 +39,7 @@ func TestWrongRecordedTimes(t *testing.T) {
 
 func TestRecordedTimesNeedWrite(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	for status, verbs := range map[int]string{403: `"create"`, 201: `"create","write"`} {
 		ticket := ticketOf(t, root, `[{"may":[`+verbs+`],"prefix":"acme:"}]`)

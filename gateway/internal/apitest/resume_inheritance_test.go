@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // askWith plays a run with these options that ends with the interrupt q.
@@ -21,7 +22,7 @@ func approvalWith(thread, options string) string {
 
 func TestResumedRunInherits(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	asRoot := bearer(root.Text())
 	asPage := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":""}]`))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // modelRound is a step of a model that calls the tool c, and that tool.
@@ -75,7 +76,7 @@ func TestRetryGoesNotBackOverAChild(t *testing.T) {
 
 func TestRetryFromAStepNeedsWrite(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.must(200, "POST", "/v1/runs/acme:r/events", userMessageIn("u", `"Q"`)+records(`{"begin":"model#1"}`)+agentFailed, bearer(root.Text())...)
 	retry := func(want int, verbs string) {

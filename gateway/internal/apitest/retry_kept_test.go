@@ -3,7 +3,7 @@ package apitest
 import (
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // twoFailures has two failed payments beside a sleep. The agent has thrown the error of the rent.
@@ -60,7 +60,7 @@ func TestARetryOfKeptFailuresKeepsNone(t *testing.T) {
 
 func TestKeptFailuresNeedWrite(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.must(200, "POST", "/v1/runs/acme:r/events", userMessageIn("u", `"Q"`)+twoFailures, bearer(root.Text())...)
 	page := bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`))

@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/retries"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -132,7 +134,7 @@ func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
 				}
 				if fate == "forgotten" {
 					h.node.skip(1e9)
-					h.node.commit(command.ForgetRun{Run: event.RunID(event.CallOf(key).Thread("t"))})
+					h.node.commit(command.ForgetRun{Run: event.RunID(childrun.CallOf(key).Thread("t"))})
 					h.problem(404, "run_not_found", "GET", "/v1/runs/"+childOf("t", key), "")
 				}
 				if c.isNeeded && fate != "kept" {
@@ -165,7 +167,7 @@ func TestForcedRetryNamesItsLimit(t *testing.T) {
 	h := start(t)
 	h.hostedTurn("a", "", agentFailed)
 	h.hostedTurn("b", "", agentFailed)
-	for n := range event.MaxPassedRuns {
+	for n := range retries.MaxPassedRuns {
 		h.append(fmt.Sprint("idle", n), startIn("t"), finished())
 	}
 	h.hasMovedOn("a", "", "limit", "")

@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -133,7 +134,7 @@ func TestRetryAfterALaterStepNeedsForce(t *testing.T) {
 	h.end("a", records(`{"begin":"call#1"}`, `{"step":"call#1","error":"e"}`, `{"failure":{"message":"e"}}`)+agentFailed)
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/"+child+"/retry", ""), "reason", `"later_step"`, "step", `"refund#1"`, "childRunId", "")
 	h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", `{"force":false}`), "reason", `"later_step"`, "step", `"refund#1"`,
-		"childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+		"childRunId", `"`+string(childrun.CallOf(key).Thread("t"))+`"`)
 
 	id := url.PathEscape(string(decodeResponse[event.Run](t, h.must(201, "POST", "/v1/runs/a/retry", `{"force":true}`)).RunID))
 	h.has(h.must(200, "POST", "/v1/runs/a/retry", ""), "runId", `"`+id+`"`)
@@ -170,7 +171,7 @@ func TestRetryLeavesAChildThatHasMissedItsDeadline(t *testing.T) {
 		`{"begin":"elsewhere#1"}`, `{"step":"elsewhere#1","error":"e"}`, `{"failure":{"message":"e"}}`)+agentFailed)
 	id := h.retry("a")
 	h.claim("")
-	h.has(h.host(200, 1, id+"/calls", calls), "calls.0.ended", "true", "calls.0.runId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+	h.has(h.host(200, 1, id+"/calls", calls), "calls.0.ended", "true", "calls.0.runId", `"`+string(childrun.CallOf(key).Thread("t"))+`"`)
 }
 
 func TestRetryComesBeforeMessagesThatNoHostHasSeen(t *testing.T) {

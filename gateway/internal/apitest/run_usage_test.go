@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestUsageIncludesChildren(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := serve(t, pricedNode(t), secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	spend := func(path string, tokens int) {

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // The ticket of a sandbox can append to its run, renew and release its lease, and end the run. It can change nothing else.
 func TestTicketOfASandbox(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	node := h.node
 	operator := []string{"Authorization", "Bearer " + root.Text()}
@@ -88,7 +88,7 @@ func TestTicketOfASandbox(t *testing.T) {
 // When another host has taken the run over, the ticket can only read, whatever epoch a request names.
 func TestTicketAfterATakeover(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	node := h.node
 	operator := []string{"Authorization", "Bearer " + root.Text()}

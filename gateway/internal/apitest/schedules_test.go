@@ -8,6 +8,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestWrongSchedules(t *testing.T) {
@@ -50,7 +51,7 @@ func TestScheduleCanBeSentBack(t *testing.T) {
 
 func TestAccessToSchedules(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := func(credential string) []string { return []string{"Authorization", "Bearer " + credential} }
 	operator := as(root.Text())

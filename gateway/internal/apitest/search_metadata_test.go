@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestSearchTakesMetadataFromTheThread(t *testing.T) {
@@ -13,7 +13,7 @@ func TestSearchTakesMetadataFromTheThread(t *testing.T) {
 	for _, others := range []int{0, 201} {
 		t.Run(fmt.Sprint(others, " other threads"), func(t *testing.T) {
 			t.Parallel()
-			key := event.NewAccessKey()
+			key := accesskey.New()
 			h, root := start(t, secured(key)), bearer(key.Text())
 			for _, run := range [][3]string{
 				{"acme:plain", "acme:ana", `{}`}, {"acme:pro", "acme:ana", `{"plan":"pro"}`}, {"acme:bob", "acme:ana", `{"user":"bob"}`},

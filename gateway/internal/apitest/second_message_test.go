@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -49,7 +50,7 @@ func TestSecondMessageWaitsByDefault(t *testing.T) {
 func TestSecondMessageFollowsItsTicket(t *testing.T) {
 	t.Parallel()
 	for runs, want := range map[string]bool{`{"agent":"a"}`: true, `{"agent":"a","onBusy":"allow"}`: false} {
-		root := event.NewAccessKey()
+		root := accesskey.New()
 		h := start(t, secured(root))
 		page := bearer(ticketOf(t, root, `[{"may":["create"],"thread":"t","runs":`+runs+`}]`))
 		if first, second := h.isQueued(withMessage, page...), h.isQueued(withMessage, page...); first || second != want {

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
 )
 
 // oneRoot knows one root key.
-type oneRoot struct{ event.AccessKey }
+type oneRoot struct{ accesskey.Key }
 
 func (r oneRoot) RootKey(id string) (ed25519.PublicKey, bool) {
 	public := r.Public()
@@ -22,13 +23,13 @@ func (r oneRoot) RootKey(id string) (ed25519.PublicKey, bool) {
 }
 
 // secured gives a node access control.
-func secured(root event.AccessKey) func(*gateway.Config) {
+func secured(root accesskey.Key) func(*gateway.Config) {
 	return func(cfg *gateway.Config) {
 		cfg.Access = access.New(access.Config{Roots: oneRoot{root}})
 	}
 }
 
-func ticketOf(t testing.TB, key event.AccessKey, grants string) string {
+func ticketOf(t testing.TB, key accesskey.Key, grants string) string {
 	t.Helper()
 	list, err := event.ParseGrants([]byte(grants))
 	if err != nil {
@@ -44,7 +45,7 @@ func ticketOf(t testing.TB, key event.AccessKey, grants string) string {
 // Every route declares what it needs. Only these serve somebody without a credential.
 func TestEveryRouteIsClosed(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	public := map[string]bool{
 		"GET /": true, "GET /healthz": true, "GET /readyz": true, "GET /openapi.json": true, "GET /js/client.tgz": true,
@@ -79,10 +80,10 @@ func TestEveryRouteIsClosed(t *testing.T) {
 // Errors name the mistake that people made with a credential. Only the last two must not help anybody.
 func TestMistakesWithCredentials(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	read := []event.Grant{{May: []event.Verb{event.MayRead}, Thread: "acme:42"}}
-	ticket := func(key event.AccessKey, grants []event.Grant, at time.Time, life time.Duration) string {
+	ticket := func(key accesskey.Key, grants []event.Grant, at time.Time, life time.Duration) string {
 		text, _, err := access.NewTicket(key, grants, "", at, life)
 		if err != nil {
 			t.Fatal(err)
@@ -98,8 +99,8 @@ func TestMistakesWithCredentials(t *testing.T) {
 		{"/v1/runs", "Bearer " + ticket(root, read, now.Add(time.Hour), time.Minute), "compare the clock"},
 		{"/v1/runs", "Bearer " + ticket(root, read, now.Add(-time.Hour), time.Minute), "has expired"},
 		{"/v1/runs", "Bearer " + ticket(root, nil, now, time.Minute), "grants must have 1 to 16"},
-		{"/v1/runs", "Bearer " + ticket(event.NewAccessKey(), nil, now, time.Minute), "the credential is not valid"},
-		{"/v1/runs", "Bearer " + event.NewAccessKey().Text(), "the credential is not valid"},
+		{"/v1/runs", "Bearer " + ticket(accesskey.New(), nil, now, time.Minute), "the credential is not valid"},
+		{"/v1/runs", "Bearer " + accesskey.New().Text(), "the credential is not valid"},
 	} {
 		var headers []string
 		if c.authorization != "" {
@@ -119,7 +120,7 @@ func TestMistakesWithCredentials(t *testing.T) {
 // Another way to write a path has the same rules.
 func TestPathsToTheSameObject(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	operator := []string{"Authorization", "Bearer " + root.Text()}
 	h.must(201, "POST", "/v1/runs", `{"runId":"globex:x"}`, operator...)
@@ -143,7 +144,7 @@ func TestPathsToTheSameObject(t *testing.T) {
 func TestOpenNodeIgnoresCredentials(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for _, header := range []string{"Bearer x", "Basic eDp5", "Bearer " + event.NewAccessKey().Text(), ""} {
+	for _, header := range []string{"Bearer x", "Basic eDp5", "Bearer " + accesskey.New().Text(), ""} {
 		h.must(201, "POST", "/v1/runs", `{}`, "Authorization", header)
 		h.must(200, "GET", "/v1/runs?ticket=x", "", "Authorization", header)
 	}
@@ -160,7 +161,7 @@ func TestOpenNodeIgnoresCredentials(t *testing.T) {
 // During a transition, a page of another site cannot read what the node serves without a credential.
 func TestTransitionKeepsPagesOut(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, func(cfg *gateway.Config) {
 		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true})
 	})
@@ -189,7 +190,7 @@ func TestTransitionKeepsPagesOut(t *testing.T) {
 // During a transition, programs without a credential work as before, but nobody can create keys.
 func TestTransition(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, func(cfg *gateway.Config) {
 		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true})
 	})
@@ -201,7 +202,7 @@ func TestTransition(t *testing.T) {
 	}
 	h.must(200, "GET", "/v1/runs?ticket="+access.OpenTicket, "")
 	h.problem(401, "unauthenticated", "POST", "/v1/keys", `{"grants":[{"may":["observe"]}]}`)
-	h.problem(401, "unauthenticated", "GET", "/v1/runs", "", "Authorization", "Bearer "+event.NewAccessKey().Text())
+	h.problem(401, "unauthenticated", "GET", "/v1/runs", "", "Authorization", "Bearer "+accesskey.New().Text())
 	h.problem(403, "forbidden", "GET", "/v1/runs", "", "Authorization", "Bearer "+ticketOf(t, root, `[{"may":["read"],"run":"r"}]`))
 	r := h.must(200, "GET", "/metrics", "", "Authorization", "Bearer "+root.Text())
 	if !strings.Contains(string(r.body), `runlog_open_requests_total{route="POST /v1/runs"} 3`) {
@@ -211,7 +212,7 @@ func TestTransition(t *testing.T) {
 
 // The counter also sees clients that have a key but no TLS, health checks, and readers that stay connected.
 func TestTransitionCountsEveryClient(t *testing.T) {
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	inTransition := func(cfg *gateway.Config) {
 		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true, NeedsTLS: true})
 	}
@@ -233,7 +234,7 @@ func TestTransitionCountsEveryClient(t *testing.T) {
 
 func TestATicketDoesNotLearnTheLeader(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	var h *harness
 	h = start(t, secured(root), func(cfg *gateway.Config) {
 		cfg.Addresses = func() (own, leader string) { return h.srv.Listener.Addr().String(), "leader:4437" }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/pricelist"
 )
@@ -16,7 +17,7 @@ func pricedNode(t *testing.T) *testNode {
 
 func TestGroupsShowOnlyWhatTheCredentialMayRead(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	h.must(201, "POST", "/v1/runs", `{"runId":"acme:r","holder":"h","leaseMs":600000,"metadata":{"user":"ana"}}`, as[:2]...)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -72,7 +73,7 @@ func writeSecrets(h *harness, as []string) []string {
 func TestNoRouteShowsStepRecords(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	asRoot := []string{"Authorization", "Bearer " + root.Text()}
 	asReader := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","create"],"prefix":""},{"may":["observe"]}]`)}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // records returns the body of an append with step records that have these contents.
@@ -18,7 +19,7 @@ func records(contents ...string) string {
 
 func TestStepsOfARun(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
 	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h"}`, as[:2]...)

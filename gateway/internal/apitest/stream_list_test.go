@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestListOfStreams(t *testing.T) {
 	t.Parallel()
-	h, root := start(t), event.NewAccessKey()
+	h, root := start(t), accesskey.New()
 	put := func(name string, headers ...string) { h.must(201, "PUT", "/v1/stream/"+name, "", headers...) }
 	for _, name := range []string{"a:1", "a:2", "a:3", "a:5", "b:1", "c:1"} {
 		put(name)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
@@ -17,7 +19,7 @@ const (
 	callAndDefer = `{"calls":[{"key":"x"},{"key":"save","agent":"save","defer":{}}]}`
 )
 
-var childX = event.CallOf("x").Thread("t")
+var childX = childrun.CallOf("x").Thread("t")
 
 // busyFamily gives the thread t an open run and a queued one. The open run and its child each have a child and a deferred child.
 func (h *harness) busyFamily() {
@@ -67,7 +69,7 @@ func TestRepeatedDeletionFinishesTheWork(t *testing.T) {
 		h.node.disturb = nil
 		left := h.threadIDs()
 		for _, id := range left {
-			if done || id != "t" && !slices.Contains(left, event.CallerThread(id)) {
+			if done || id != "t" && !slices.Contains(left, childrun.CallerThread(id)) {
 				t.Fatalf("after %d commands, these threads are left: %v", commands, left)
 			}
 		}
@@ -103,7 +105,7 @@ func TestDeletionTakesOnlyDescendants(t *testing.T) {
 	} {
 		h.enqueue(run, string(thread), "")
 		h.host(200, 1, h.claimOne("")+"/calls", `{"calls":[{"key":"x","agent":"other"}]}`)
-		others = append(others, thread, event.CallOf("x").Thread(thread))
+		others = append(others, thread, childrun.CallOf("x").Thread(thread))
 	}
 	h.busyFamily()
 	for _, caller := range []string{childOf("t", "x"), "a"} { // the grandchildren lose all runs above them
@@ -142,7 +144,7 @@ func TestEachOptionOfADeletionAlone(t *testing.T) {
 
 func TestDeletionChecksAllGrantsFirst(t *testing.T) {
 	t.Parallel()
-	open, root := start(t), event.NewAccessKey()
+	open, root := start(t), accesskey.New()
 	open.busyFamily()
 	h, before := serve(t, open.node, secured(root)), len(open.node.proposed)
 	const ofThread = `{"may":["delete","create","write"],"thread":"t"}`

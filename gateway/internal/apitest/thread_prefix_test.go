@@ -3,12 +3,12 @@ package apitest
 import (
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 func TestRunsOfAUser(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := func(grants string) []string { return []string{"Authorization", "Bearer " + ticketOf(t, root, grants)} }
 	backend, user := as(`[{"may":["create"],"prefix":"acme:"}]`), as(`[{"may":["create","write","delete"],"prefix":"acme:ana/"}]`)

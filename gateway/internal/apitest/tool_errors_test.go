@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 // failedCall returns the events of a call whose result hides its error, and then the record.
@@ -68,7 +69,7 @@ func TestOriginalErrorsCountForTheSizeOfAPrompt(t *testing.T) {
 
 func TestOriginalErrorsNeedWrite(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.twoFailedTurns(bearer(root.Text())...)
 	for grant, want := range map[string]struct{ status, secrets int }{

@@ -10,6 +10,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/internal/names"
 )
@@ -82,7 +83,7 @@ func (h *harness) checkedRoutes() []route {
 // This test also covers the routes that are added later.
 func TestEveryRouteRejectsUnknownNames(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, withSkips, secured(root))
 	as := append(bearer(root.Text()), "Run-Epoch", "1")
 	h.must(201, "POST", "/v1/runs", `{"runId":"x","holder":"h","leaseMs":600000}`, as[:2]...)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 )
 
 const untrustedMark = `"runlog.untrusted":true`
@@ -15,7 +15,7 @@ func bearer(credential string) []string { return []string{"Authorization", "Bear
 // A frontend cannot write the system prompt, on any route that creates a run.
 func TestUntrustedInstructions(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	asRoot, asPage := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":""}]`))
 	asJSON := append([]string{"Content-Type", "application/json"}, asPage...)

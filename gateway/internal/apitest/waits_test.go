@@ -10,6 +10,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -36,7 +38,7 @@ func eventsOf(inbox httpResponse) string {
 
 // childOf returns the id of a call's child, as a part of a path.
 func childOf(thread event.ThreadID, key string) string {
-	return strings.ReplaceAll(string(event.CallOf(key).Thread(thread)), "/", "%2F")
+	return strings.ReplaceAll(string(childrun.CallOf(key).Thread(thread)), "/", "%2F")
 }
 
 var farAhead = time.Now().Add(time.Hour).UnixMilli()
@@ -172,11 +174,11 @@ func TestCallWaitsForTheResumingRun(t *testing.T) {
 	h.end(childOf("t", "x"), raisesInterrupt)
 	h.has(h.get("/v1/runs/a"), "wait.for", `"calls"`)
 
-	thread := event.CallOf("x").Thread("t")
+	thread := childrun.CallOf("x").Thread("t")
 	h.has(h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"answer","threadId":%q,"input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`, thread)), "callerRunId", `"a"`)
 	h.claim(`,"agent":"n"`)
 	h.end("answer", `[{"type":"RAW","source":"runlog.record","event":{"returned":12345678901234567890}},`+finished()+"]")
-	h.has(h.claim(""), "runs.#.runId", fmt.Sprintf(`[%q,"a"]`, event.CallOf("y").Thread("t")))
+	h.has(h.claim(""), "runs.#.runId", fmt.Sprintf(`[%q,"a"]`, childrun.CallOf("y").Thread("t")))
 	h.has(h.host(200, 2, "a/wait", `{"calls":["x","y"],"waitMs":60000}`), "calls.#.value", "[12345678901234567890]", "calls.0.runId", `"answer"`)
 	h.end(childOf("t", "y"), `{"type":"RUN_ERROR","message":"no"}`)
 	h.has(h.host(200, 2, "a/calls", calls), "calls.1.error", `"the child has failed: no"`)
@@ -192,7 +194,7 @@ func TestCallEndsWithAResumingRunThatNoClaimGets(t *testing.T) {
 		resume = `"input":{"resume":[{"interruptId":"q","status":"resolved"}]}`
 		end    = `{"type":"RUN_FINISHED","result":7}`
 	)
-	thread := event.CallOf("x").Thread("t")
+	thread := childrun.CallOf("x").Thread("t")
 	whole := fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":%q,"runId":"answer",%s},%s]`, thread, resume, end)
 	for _, answer := range []func(*harness){
 		func(h *harness) {
@@ -250,7 +252,7 @@ func TestDeletedChildEndsItsCall(t *testing.T) {
 
 func TestOnlyADeletedResumingRunEndsACall(t *testing.T) {
 	t.Parallel()
-	h, thread := withInterruptedChild(t), string(event.CallOf("x").Thread("t"))
+	h, thread := withInterruptedChild(t), string(childrun.CallOf("x").Thread("t"))
 	h.enqueue("unrelated", thread, "")
 	h.must(202, "POST", "/v1/runs/unrelated/cancel", "")
 	h.must(204, "DELETE", "/v1/runs/unrelated", "")
@@ -301,7 +303,7 @@ func TestOwnRunCannotBeReleasedToWait(t *testing.T) {
 
 func TestWaitsStayWithinTheirGrants(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := func(grants string) []string {
 		return []string{"Authorization", "Bearer " + ticketOf(t, root, grants), "Run-Epoch", "1"}

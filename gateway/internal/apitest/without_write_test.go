@@ -13,6 +13,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -76,7 +78,7 @@ type question struct {
 const frontendPrefix, pageChat, pageCaller = "acme:u/", "acme:u/chat", "acme:u/caller"
 
 func newPageScene(t *testing.T, seed uint64) *frontendFixture {
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	s := &frontendFixture{
 		harness: start(t, secured(root)), Rand: rand.New(rand.NewPCG(seed, 0)), backend: bearer(root.Text()),
 		ticket: seed%4 != 3, fixed: seed%8 >= 4, questions: map[string]question{},
@@ -108,9 +110,9 @@ func newPageScene(t *testing.T, seed uint64) *frontendFixture {
 	s.claim(`,"agent":"caller","leaseMs":600000`, s.backend...)
 	s.call("first")
 	s.claim(`,"agent":"reviewer"`, s.backend...)
-	child := string(event.CallOf("first").Thread(pageChat))
+	child := string(childrun.CallOf("first").Thread(pageChat))
 	s.raiseInterrupt(child, child, "reviewer")
-	s.threads, s.runs = append(s.threads, child, child, string(event.CallOf("second").Thread(pageChat))), append(s.runs, child)
+	s.threads, s.runs = append(s.threads, child, child, string(childrun.CallOf("second").Thread(pageChat))), append(s.runs, child)
 	return s
 }
 
@@ -338,7 +340,7 @@ func (s *frontendFixture) faultOf(run, events gjson.Result) string {
 // A frontend may cancel the interrupt of a child. It cannot decide what the caller gets.
 func TestFrontendCannotPreventACleanup(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend := bearer(root.Text())
 	page := append(bearer(ticketOf(t, root, `[{"may":["read","create"],"prefix":"acme:"}]`)), "Content-Type", "application/json")
@@ -347,7 +349,7 @@ func TestFrontendCannotPreventACleanup(t *testing.T) {
 	h.claim("", backend...)
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","defer":{}}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", page...)
-	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+string(event.CallOf("k").Thread("acme:t"))+`","onBusy":"interrupt"}`, page...)
+	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+string(childrun.CallOf("k").Thread("acme:t"))+`","onBusy":"interrupt"}`, page...)
 	h.must(202, "POST", "/v1/runs/acme:a/cancel", "", page...)
 	h.has(h.must(200, "GET", "/v1/runs/"+childOf("acme:t", "k"), "", page...), "status", `"running"`)
 	h.must(202, "POST", "/v1/runs/"+childOf("acme:t", "k")+"/cancel", "", backend...)
@@ -356,13 +358,13 @@ func TestFrontendCannotPreventACleanup(t *testing.T) {
 // A run that waits for a child goes on with the call if the child raises an interrupt. Resuming runs and retries inherit their agent.
 func TestFrontendCannotBringAnotherAgentToAChild(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
 	h.enqueue("acme:a", "acme:t", "", backend...)
 	h.claim("", backend...)
 	h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"reviewer"}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
-	child := string(event.CallOf("k").Thread("acme:t"))
+	child := string(childrun.CallOf("k").Thread("acme:t"))
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","agent":"echo"}`, page...)
 	h.enqueue("acme:own", child, `,"agent":"echo","onBusy":"allow"`, backend...)
 	h.claim(`,"agent":"echo"`, backend...)
@@ -382,7 +384,7 @@ func TestFrontendCannotBringAnotherAgentToAChild(t *testing.T) {
 
 func TestFrontendCannotDecideACall(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend := bearer(root.Text())
 	page := append(bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`)), "Content-Type", "application/json")
@@ -391,10 +393,10 @@ func TestFrontendCannotDecideACall(t *testing.T) {
 	h.enqueue("acme:a", "acme:t", "", backend...)
 	h.claim("", backend...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"payments"}]}`, sandbox...)
-	h.enqueue("acme:early", string(event.CallOf("taken").Thread("acme:t")), "", page...)
+	h.enqueue("acme:early", string(childrun.CallOf("taken").Thread("acme:t")), "", page...)
 	r := h.must(200, "POST", "/v1/runs/acme:a/calls", `{"calls":[{"key":"k","agent":"reviewer"},{"key":"taken"}]}`, append([]string{"Run-Epoch", "1"}, backend...)...)
 	h.has(r, "calls.#.ended", "[false,true]")
-	child := string(event.CallOf("k").Thread("acme:t"))
+	child := string(childrun.CallOf("k").Thread("acme:t"))
 	h.claim(`,"agent":"reviewer"`, backend...)
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","onBusy":"enqueue","agent":"echo"}`, page...)
 	h.write(child, raisesInterrupt, backend)

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
@@ -15,7 +16,7 @@ import (
 type BranchRecords interface {
 	Branches
 	// StepRecords reads at most maxRecords step records with their content, from the offset from on.
-	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error)
 }
 
 // ToolErrors returns the originals of the errors that the results of a branch hide, as JSON strings, by the id of their call. The

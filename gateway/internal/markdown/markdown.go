@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
 )
@@ -18,7 +19,7 @@ type Reader interface {
 	FoldThread(ctx context.Context, id event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error)
 	// NewestTurn returns the last run of a thread's newest branch, or "" if no run has had its turn.
 	NewestTurn(ctx context.Context, thread event.ThreadID) (event.RunID, error)
-	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
+	Thread(ctx context.Context, id event.ThreadID, q reads.ThreadQuery) (reads.ThreadView, error)
 	Interrupts(ctx context.Context, q event.InterruptQuery, visible func(event.ThreadID) bool) ([]event.ListedInterrupt, []string, error)
 }
 
@@ -126,7 +127,7 @@ func (r *endReader) read(ctx context.Context, head *event.Run) (export.TurnEnd, 
 		return export.TurnEnd{Run: run}, err
 	}
 	if r.interrupts == nil {
-		thread, err := r.Thread(ctx, head.ThreadID, event.ThreadQuery{Limit: 1})
+		thread, err := r.Thread(ctx, head.ThreadID, reads.ThreadQuery{Limit: 1})
 		if err != nil {
 			return export.TurnEnd{}, err
 		}

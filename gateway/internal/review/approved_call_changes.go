@@ -6,12 +6,13 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 )
 
 // Run A of a thread is open. Run B is queued behind it, and has a user's approval of a tool call. A could now change that call,
 // for example with a MESSAGES_SNAPSHOT that has other arguments for it, and B would execute what the user has never seen. This
 // file prevents that. It checks the events that "list calls": those that can put whole calls into a transcript
-// ([event.ListsCalls]).
+// ([interrupts.ListsCalls]).
 
 // reviewCallLists rejects an append whose messages change a call that a later run has approved. Otherwise it stamps the events
 // with the version of the thread that it has checked (an [event.Review]). Apply refuses them if that version is outdated.
@@ -31,7 +32,7 @@ func (p *Proposer) reviewCallLists(ctx context.Context, cmd command.Command) err
 		return err
 	}
 	for n := range events {
-		if event.ListsCalls(&events[n]) {
+		if interrupts.ListsCalls(&events[n]) {
 			events[n].Header.CallsReview = review
 		}
 	}
@@ -41,7 +42,7 @@ func (p *Proposer) reviewCallLists(ctx context.Context, cmd command.Command) err
 // anyListsCalls reports whether any of the events lists calls.
 func anyListsCalls(events []event.Event) bool {
 	for n := range events {
-		if event.ListsCalls(&events[n]) {
+		if interrupts.ListsCalls(&events[n]) {
 			return true
 		}
 	}

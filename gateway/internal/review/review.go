@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 )
@@ -146,7 +147,7 @@ func needsReview(e *event.Event) bool {
 	if d := e.Header.Dialogue; d == nil || len(d.Decisions) == 0 {
 		return false
 	}
-	for _, decision := range event.DecisionsOf(e.Raw) {
+	for _, decision := range interrupts.DecisionsOf(e.Raw) {
 		if decision.Permits || decision.AskedBy != "" || decision.Seen != nil {
 			return true
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/internal/test/corpus"
 )
 
@@ -132,14 +133,14 @@ func chunks(r *rand.Rand, id, typ, lane string) []string {
 // Legal returns the events of a sequence that a run accepts.
 func Legal(lines []string, strict bool) []event.Event {
 	var events []event.Event
-	used := map[event.IDHash]bool{}
-	var p event.Progress
+	used := map[grammar.IDHash]bool{}
+	var p grammar.Progress
 	for _, l := range lines {
 		e, err := event.ParseEvent([]byte(l))
 		if err != nil {
 			continue
 		}
-		w := event.NewWalk(p, event.Rules{Strict: strict, Reuse: true, Run: "r", Thread: "t", Used: func(h event.IDHash) bool { return used[h] }})
+		w := grammar.NewWalk(p, grammar.Rules{Strict: strict, Reuse: true, Run: "r", Thread: "t", Used: func(h grammar.IDHash) bool { return used[h] }})
 		if w.Take(&e.Header) != "" {
 			continue
 		}
@@ -158,8 +159,8 @@ func IsStrict(events []event.Event) bool {
 		return true
 	}
 	h := events[0].Header
-	used := map[event.IDHash]bool{}
-	w := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Reuse: true, Run: h.RunID, Thread: h.ThreadID, Used: func(id event.IDHash) bool { return used[id] }})
+	used := map[grammar.IDHash]bool{}
+	w := grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Reuse: true, Run: h.RunID, Thread: h.ThreadID, Used: func(id grammar.IDHash) bool { return used[id] }})
 	for i := range events {
 		if w.Take(&events[i].Header) != "" {
 			return false

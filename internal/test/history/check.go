@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // Check returns the anomalies of a history. It returns none if the history satisfies all guarantees.
@@ -175,8 +176,8 @@ func (c *checker) order() {
 // end it, this is the tail.
 func (c *checker) clusters() event.Offset {
 	n := event.Offset(len(c.log))
-	lost := event.Closers(&event.Progress{Started: true}, c.h.Run, "", event.StatusLost)
-	unhosted := event.UnhostedClosers(&event.Progress{Started: true}, c.h.Run, "")
+	lost := grammar.Closers(&grammar.Progress{Started: true}, c.h.Run, "", event.StatusLost)
+	unhosted := grammar.UnhostedClosers(&grammar.Progress{Started: true}, c.h.Run, "")
 	if n == 0 || string(c.log[n-1].Raw) != string(lost[len(lost)-1].Raw) && string(c.log[n-1].Raw) != string(unhosted[0].Raw) {
 		return n
 	}

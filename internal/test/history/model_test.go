@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // run is a single copy of a run. Tests let clients use it to get a correct history.
@@ -45,7 +46,7 @@ func play(rnd *rand.Rand) *History {
 		}
 	} else {
 		r.now += leaseTerm
-		closers := event.Closers(&event.Progress{Started: true}, "r", "t", event.StatusLost)
+		closers := grammar.Closers(&grammar.Progress{Started: true}, "r", "t", event.StatusLost)
 		r.write(string(closers[0].Raw))
 	}
 	for client := range r.free {

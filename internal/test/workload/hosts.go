@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -81,7 +82,7 @@ func lock(w *Workload) {
 	w.sendOne(c, c, command.ReleaseLock{Name: Lock, Epoch: l.Epoch}, command.ExpireLock{Name: Lock, Epoch: l.Epoch})
 }
 
-func callID(w *Workload) event.CallID { return event.CallOf(fmt.Sprint(w.rnd.IntN(4))) }
+func callID(w *Workload) childrun.CallID { return childrun.CallOf(fmt.Sprint(w.rnd.IntN(4))) }
 
 func call(w *Workload) {
 	r, ok := w.run(held)

@@ -45,7 +45,7 @@ func setAgent(w *Workload) {
 func (w *Workload) keyID() event.KeyID { return of[event.KeyID](w, "k", "l", "m") }
 
 func changeKeys(w *Workload) {
-	id, public := w.keyID(), event.PublicKey{byte(w.rnd.IntN(9))}
+	id, public := w.keyID(), command.PublicKey{byte(w.rnd.IntN(9))}
 	grant := event.Grant{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: of(w, nil, nil, &event.FixedRuns{OnBusy: "enqueue"}, &event.FixedRuns{Priority: event.PriorityLow})}
 	c := &command.CreateKey{ID: id, Creator: sometimes[event.KeyID](w, 3, "k"), Public: public, Grants: []event.Grant{grant}, ExpiresAt: sometimes(w, 2, new(w.soon()))}
 	rotate := command.RotateKey{ID: id, Public: public, OldUntil: of(w, 0, w.soon(), w.soon())}

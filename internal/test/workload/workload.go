@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 // State is the state machine that gets the entries.
@@ -15,7 +16,7 @@ type State interface {
 	Clock() command.Clock
 	LeaderTerm() uint64
 	RunHead(context.Context, event.RunID) (event.Run, error)
-	Inbox(context.Context, event.RunID) ([]event.InboxRun, error)
+	Inbox(context.Context, event.RunID) ([]reads.InboxRun, error)
 	Stream(context.Context, event.StreamName) (command.Stream, error)
 	Subscription(context.Context, command.SubscriptionID) (command.Subscription, error)
 	Lock(event.LockName) (command.LeaseView, bool)

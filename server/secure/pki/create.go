@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/internal/durable"
 	"github.com/runlog/runlog/server/secure"
 )
@@ -73,7 +73,7 @@ func Create(r Request) (*Result, error) {
 	switch {
 	// This is the first call, or operator.json is lost and --new-root was given. There is no old key to replace.
 	case o.Key == "":
-		o.Key = event.NewAccessKey().Text()
+		o.Key = accesskey.New().Text()
 	case r.NewRoot:
 		result.RootStep = o.replaceKey()
 	default:

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
 	"github.com/runlog/runlog/server/secure"
 )
 
@@ -54,7 +54,7 @@ func (o *operator) replaceKey() int {
 		o.OldKey = ""
 		return 3
 	default:
-		o.NextKey = event.NewAccessKey().Text()
+		o.NextKey = accesskey.New().Text()
 		return 1
 	}
 }
@@ -126,7 +126,7 @@ func (n Node) url() string { return "https://" + n.Hosts[0].String() }
 
 // publicLine returns a key's line in root.pub.
 func publicLine(key string) (string, error) {
-	k, err := event.ParseAccessKey(key)
+	k, err := accesskey.Parse(key)
 	if err != nil {
 		return "", fmt.Errorf("the root key %w", err)
 	}

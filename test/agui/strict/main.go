@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 func main() {
@@ -52,7 +53,7 @@ func run(in io.Reader, out io.Writer) error {
 
 func store(events []json.RawMessage) stored {
 	var s stored
-	walk := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: "r", Thread: "t", Reuse: true})
+	walk := grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Run: "r", Thread: "t", Reuse: true})
 	for _, raw := range events {
 		e, err := event.ParseEvent(raw)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/load"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // TestBenchEvents: a benchmark's events have the requested size and are valid in a strict run.
@@ -25,7 +26,7 @@ func TestBenchEvents(t *testing.T) {
 		t.Errorf("%s", d)
 	}
 	run := benchPrefix() + "-0-0"
-	w := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: event.RunID(run), Thread: "bench"})
+	w := grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Run: event.RunID(run), Thread: "bench"})
 	for _, body := range [][]byte{benchStart(run), benchBatch(benchDelta(256), 1), benchBatch(benchDelta(256), 10)} {
 		events, err := event.ParseBody(body)
 		if err != nil {
@@ -128,7 +129,7 @@ func TestSustainedRuns(t *testing.T) {
 		if err != nil || len(events) != c.Events {
 			t.Fatalf("%d events, %v", len(events), err)
 		}
-		w := event.NewWalk(event.Progress{}, event.Rules{Strict: true, Run: run, Thread: event.ThreadID(run)})
+		w := grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Run: run, Thread: event.ThreadID(run)})
 		for _, e := range events {
 			if reason := w.Take(&e.Header); reason != "" {
 				t.Fatal(reason)

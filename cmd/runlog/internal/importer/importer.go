@@ -20,6 +20,7 @@ import (
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 )
 
 // Result says what happened to one run, or to a file that could not be read.
@@ -227,7 +228,7 @@ func (p *planner) plan(file string, r *recording) *runImport {
 	times := r.times()
 	l := &runImport{
 		cl: p.Client, rec: r, times: times,
-		origin: event.Import{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: times.DurationMs},
+		origin: imports.Source{File: name, Digest: fmt.Sprintf("%x", digest[:16]), DurationMs: times.DurationMs},
 		wanted: ids{run: event.RunID(usableID(p.Prefix, run)), thread: event.ThreadID(usableID(p.Prefix, cmp.Or(r.thread, run)))},
 	}
 	if r.parent != "" {

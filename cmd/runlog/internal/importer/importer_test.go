@@ -21,6 +21,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
@@ -96,11 +97,11 @@ func (s *stage) load(prefix string, files []string, want ...string) []Result {
 
 var fresh = client.Read{Linearizable: true}
 
-func (s *stage) origin(id event.RunID) (event.Import, bool) {
+func (s *stage) origin(id event.RunID) (imports.Source, bool) {
 	if id == "" {
-		return event.Import{}, false
+		return imports.Source{}, false
 	}
-	return event.ImportOf(s.run(id).Metadata)
+	return imports.SourceOf(s.run(id).Metadata)
 }
 
 func (s *stage) run(id event.RunID) event.Run {

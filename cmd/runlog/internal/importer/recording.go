@@ -7,6 +7,8 @@ import (
 
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/imports"
 )
 
 // recording is one run in a file.
@@ -53,10 +55,10 @@ func (r *recording) check() error {
 
 // walk checks the events against the strict or the lenient grammar, as the cluster would.
 func (r *recording) walk(strict bool) error {
-	used, first := map[event.IDHash]bool{}, r.events[0].Header
+	used, first := map[grammar.IDHash]bool{}, r.events[0].Header
 	// Reuse allows an id to be started again when it is no longer open.
-	w := event.NewWalk(event.Progress{}, event.Rules{
-		Strict: strict, Reuse: true, Run: first.RunID, Thread: first.ThreadID, Used: func(h event.IDHash) bool { return used[h] },
+	w := grammar.NewWalk(grammar.Progress{}, grammar.Rules{
+		Strict: strict, Reuse: true, Run: first.RunID, Thread: first.ThreadID, Used: func(h grammar.IDHash) bool { return used[h] },
 	})
 	for i := range r.events {
 		if reason := w.Take(&r.events[i].Header); reason != "" {
@@ -106,7 +108,7 @@ func (r *recording) times() (times event.RecordedTimes) {
 	var first, last event.Time
 	n := 0
 	for _, e := range r.events {
-		if at, ok := event.ParseTimestamp(field(e.Raw, "timestamp")); ok {
+		if at, ok := imports.ParseTimestamp(field(e.Raw, "timestamp")); ok {
 			if n++; n == 1 {
 				first = at
 			}

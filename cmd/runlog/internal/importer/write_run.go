@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/eventfile"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
@@ -33,7 +34,7 @@ type runImport struct {
 	cl  *client.Client
 	rec *recording
 	// origin goes into the run's metadata. Its digest identifies the recording.
-	origin event.Import
+	origin imports.Source
 	times  event.RecordedTimes
 	wanted ids // the run gets another id if this one is taken
 	result Result
@@ -52,7 +53,7 @@ func (l *runImport) run(ctx context.Context) error {
 			return err
 		}
 		// The id belongs to a run that was not imported from this recording.
-		if origin, _ := event.ImportOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != chosen.thread {
+		if origin, _ := imports.SourceOf(run.Metadata); origin.Digest != l.origin.Digest || run.ThreadID != chosen.thread {
 			continue
 		}
 		// eventsAs writes the chosen ids into the events that start and end the run.
@@ -105,7 +106,7 @@ func (l *runImport) findOrCreate(ctx context.Context, chosen ids) (event.Run, er
 	if l.rec.violation != nil {
 		n.Grammar = event.GrammarLenient
 	}
-	if n.Metadata, err = rawjson.Marshal(map[string]event.Import{"import": l.origin}); err != nil {
+	if n.Metadata, err = rawjson.Marshal(map[string]imports.Source{"import": l.origin}); err != nil {
 		return run, err
 	}
 	created, err := l.cl.CreateRun(ctx, n)

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
 	"github.com/runlog/runlog/internal/jsonrpc"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -100,15 +101,15 @@ func TestRoundTrip(t *testing.T) {
 
 // run is a log that checks the grammar as the cluster does.
 type run struct {
-	walk   *event.Walk
-	used   map[event.IDHash]bool
+	walk   *grammar.Walk
+	used   map[grammar.IDHash]bool
 	events []event.Event
 }
 
 func newRun(t interface{ Helper() }, id event.RunID) *run {
 	t.Helper()
-	r := &run{used: map[event.IDHash]bool{}}
-	r.walk = event.NewWalk(event.Progress{}, event.Rules{Strict: true, Reuse: true, Run: id, Thread: "t", Used: func(h event.IDHash) bool { return r.used[h] }})
+	r := &run{used: map[grammar.IDHash]bool{}}
+	r.walk = grammar.NewWalk(grammar.Progress{}, grammar.Rules{Strict: true, Reuse: true, Run: id, Thread: "t", Used: func(h grammar.IDHash) bool { return r.used[h] }})
 	return r
 }
 

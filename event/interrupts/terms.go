@@ -1,4 +1,4 @@
-package event
+package interrupts
 
 import (
 	"regexp"
@@ -6,23 +6,24 @@ import (
 	"strings"
 	"time"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
 
 // An interrupt can set conditions for its decision: an expiry time, a permission, and the form of the payload. This file reads
 // these conditions from RUN_FINISHED, and checks the decisions in the RUN_STARTED of the resuming run.
 //
-// "Bare or wrapped" means that an event can also be inside the JSON record of a stream: see [Wrap].
+// "Bare or wrapped" means that an event can also be inside the JSON record of a stream: see [event.Wrap].
 
 // Terms are the conditions of an interrupt: until when, by whom and how it can be resumed.
 type Terms struct {
-	ExpiresAt       Time // 0: never
-	NeedsWrite      bool // only a credential with the permission write can resume it; see [NeedsKey]
-	ExpectsApproval bool // the decision's payload needs the boolean field approved; see [ExpectsKey]
+	ExpiresAt       event.Time // 0: never
+	NeedsWrite      bool       // only a credential with the permission write can resume it; see [event.NeedsKey]
+	ExpectsApproval bool       // the decision's payload needs the boolean field approved; see [event.ExpectsKey]
 }
 
 // Expired reports whether the time for a decision is over.
-func (t Terms) Expired(now Time) bool { return t.ExpiresAt != 0 && now >= t.ExpiresAt }
+func (t Terms) Expired(now event.Time) bool { return t.ExpiresAt != 0 && now >= t.ExpiresAt }
 
 // TermsOf reads the terms of one interrupt. Apply stores the result, so the rules must not change.
 func TermsOf(interrupt []byte) Terms {
@@ -31,7 +32,7 @@ func TermsOf(interrupt []byte) Terms {
 		value := scan.Field(metadata, key)
 		return value != nil && !scan.IsNull(value)
 	}
-	return Terms{ExpiresAt: parseISOTime(textIn(interrupt, "expiresAt")), NeedsWrite: has(NeedsKey), ExpectsApproval: has(ExpectsKey)}
+	return Terms{ExpiresAt: parseISOTime(scan.TextField(interrupt, "expiresAt")), NeedsWrite: has(event.NeedsKey), ExpectsApproval: has(event.ExpectsKey)}
 }
 
 // InterruptsOf returns the JSON array with the interrupts of a RUN_FINISHED, bare or wrapped, or nil.
@@ -43,7 +44,7 @@ func InterruptsOf(raw []byte) []byte {
 func RaisedInterrupt(raw []byte, id string) (interrupt []byte) {
 	list := scan.Elements(InterruptsOf(raw))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		if textIn(v, "id") == id {
+		if scan.TextField(v, "id") == id {
 			interrupt = v
 		}
 	}
@@ -56,7 +57,7 @@ func TermsOfInterrupts(raw []byte) map[string]Terms {
 	terms := make(map[string]Terms)
 	list := scan.Elements(InterruptsOf(raw))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		id, t := textIn(v, "id"), TermsOf(v)
+		id, t := scan.TextField(v, "id"), TermsOf(v)
 		t.NeedsWrite = t.NeedsWrite || terms[id].NeedsWrite
 		t.ExpectsApproval = t.ExpectsApproval || terms[id].ExpectsApproval
 		terms[id] = t
@@ -69,7 +70,7 @@ func DecisionHasPayload(raw []byte, id string) bool { return payloadFor(raw, id)
 
 // DecisionIsClear reports whether the decision on an interrupt clearly approves or denies: every JSON parser finds the same
 // boolean field approved in its payload.
-func DecisionIsClear(started *Event, id string) bool {
+func DecisionIsClear(started *event.Event, id string) bool {
 	payload := payloadFor(started.Raw, id)
 	approved := string(scan.Field(payload, "approved"))
 	return (approved == "true" || approved == "false") && isUnambiguousField(payload, "approved") && HasPlainDecisions(started)
@@ -79,7 +80,7 @@ func DecisionIsClear(started *Event, id string) bool {
 func payloadFor(raw []byte, id string) []byte {
 	list := scan.Elements(scan.Field(scan.Field(bareOf(raw), "input"), "resume"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		if payload := scan.Field(v, "payload"); textIn(v, "interruptId") == id && payload != nil && !scan.IsNull(payload) {
+		if payload := scan.Field(v, "payload"); scan.TextField(v, "interruptId") == id && payload != nil && !scan.IsNull(payload) {
 			return payload
 		}
 	}
@@ -88,7 +89,7 @@ func payloadFor(raw []byte, id string) []byte {
 
 // HasPlainDecisions reports whether every JSON parser finds the same decisions in an event, and whether the cluster checks
 // all of them. Parsers differ in which of two equal names they keep, and some ignore the case of names.
-func HasPlainDecisions(e *Event) bool {
+func HasPlainDecisions(e *event.Event) bool {
 	raw := bareOf(e.Raw)
 	input := scan.Field(raw, "input")
 	resume := scan.Field(input, "resume")
@@ -98,13 +99,13 @@ func HasPlainDecisions(e *Event) bool {
 	if resume == nil || scan.IsNull(resume) {
 		return true
 	}
-	if !scan.IsArray(resume) || e.Header.Type != TypeRunStarted {
+	if !scan.IsArray(resume) || e.Header.Type != event.TypeRunStarted {
 		return false // the cluster would not check these decisions
 	}
 	list, count := scan.Elements(resume), 0
 	for decision, ok := list.Next(); ok; decision, ok = list.Next() {
 		count++
-		if count > MaxInterrupts || !isPlainDecision(decision) {
+		if count > event.MaxInterrupts || !isPlainDecision(decision) {
 			return false
 		}
 	}
@@ -113,9 +114,9 @@ func HasPlainDecisions(e *Event) bool {
 
 // isPlainDecision reports whether an entry of "resume" has a valid id and status, and no ambiguous field.
 func isPlainDecision(decision []byte) bool {
-	id, status := textIn(decision, "interruptId"), InterruptStatus(textIn(decision, "status"))
-	hasValidID := id != "" && len(id) <= maxHeaderID
-	hasValidStatus := status == InterruptResolved || status == InterruptCancelled
+	id, status := scan.TextField(decision, "interruptId"), event.InterruptStatus(scan.TextField(decision, "status"))
+	hasValidID := id != "" && len(id) <= event.MaxHeaderID
+	hasValidStatus := status == event.InterruptResolved || status == event.InterruptCancelled
 	return hasValidID && hasValidStatus &&
 		isUnambiguousField(decision, "interruptId") && isUnambiguousField(decision, "status") && isUnambiguousField(decision, "payload")
 }
@@ -134,21 +135,12 @@ func isUnambiguousField(object []byte, want string) bool {
 	return true
 }
 
-// bareOf returns the event inside a record (see [Wrap]), or raw itself if it is no record.
+// bareOf returns the event inside a record (see [event.Wrap]), or raw itself if it is no record.
 func bareOf(raw []byte) []byte {
-	if _, bare, ok := Unwrap(raw); ok {
+	if _, bare, ok := event.Unwrap(raw); ok {
 		return bare
 	}
 	return raw
-}
-
-// textIn returns the text of a field, or "" if it is no string.
-func textIn(object []byte, name string) string {
-	v := scan.Field(object, name)
-	if !scan.IsString(v) {
-		return ""
-	}
-	return string(scan.Text(v[1 : len(v)-1]))
 }
 
 // isoTime matches the forms of ISO 8601 that programs write. What time.Parse accepts differs between versions of Go.
@@ -168,7 +160,7 @@ func IsMoment(text string) bool {
 }
 
 // parseISOTime returns 0 for a text that is no time. A time without a zone is in UTC.
-func parseISOTime(text string) Time {
+func parseISOTime(text string) event.Time {
 	m := isoTime.FindStringSubmatch(text)
 	if m == nil {
 		return 0
@@ -182,5 +174,5 @@ func parseISOTime(text string) Time {
 	}
 	at := time.Date(part(1), time.Month(part(2)), part(3), part(4), part(5)-zoneMinutes, part(6), 0, time.UTC)
 	// 0 means "no time", so a time up to the start of 1970 becomes 1, which has expired too.
-	return Time(max(1, at.UnixMilli()+int64(part(7))))
+	return event.Time(max(1, at.UnixMilli()+int64(part(7))))
 }

@@ -1,4 +1,4 @@
-package event
+package streams
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
 )
 
 func TestSplitMessages(t *testing.T) {
@@ -21,7 +23,7 @@ func TestSplitMessages(t *testing.T) {
 		`12345678901234567890`:                  {`12345678901234567890`},
 		"\n\"s\"\t":                             {`"s"`},
 	} {
-		got, err := SplitMessages([]byte(body))
+		got, err := splitMessages([]byte(body))
 		if err != nil || len(got) != len(want) {
 			t.Errorf("%s: %q, %v", body, got, err)
 			continue
@@ -32,13 +34,13 @@ func TestSplitMessages(t *testing.T) {
 			}
 		}
 	}
-	var syntax *SyntaxError
-	for _, body := range []string{"", " ", "[", "[1,]", "[1 2]", "{", "x", "1 2", "\"\xff\"", strings.Repeat("[", MaxDepth+1) + strings.Repeat("]", MaxDepth+1)} {
-		if _, err := SplitMessages([]byte(body)); !errors.As(err, &syntax) {
+	var syntax *event.SyntaxError
+	for _, body := range []string{"", " ", "[", "[1,]", "[1 2]", "{", "x", "1 2", "\"\xff\"", strings.Repeat("[", event.MaxDepth+1) + strings.Repeat("]", event.MaxDepth+1)} {
+		if _, err := splitMessages([]byte(body)); !errors.As(err, &syntax) {
 			t.Errorf("%.20q: %v", body, err)
 		}
 	}
-	if _, err := SplitMessages([]byte(`["` + strings.Repeat("x", MaxEventBytes) + `"]`)); !errors.Is(err, ErrTooLarge) {
+	if _, err := splitMessages([]byte(`["` + strings.Repeat("x", event.MaxEventBytes) + `"]`)); !errors.Is(err, event.ErrTooLarge) {
 		t.Errorf("a large message: %v", err)
 	}
 }
@@ -54,7 +56,7 @@ func TestSplitMessagesKeepsBytes(t *testing.T) {
 		if !json.Valid(body) {
 			t.Fatalf("bad test body %s", body)
 		}
-		got, err := SplitMessages(body)
+		got, err := splitMessages(body)
 		if err != nil || len(got) != len(picked) {
 			t.Fatalf("%s: %q, %v", body, got, err)
 		}

@@ -2,45 +2,16 @@ package event
 
 import (
 	"encoding/json"
-	"fmt"
 	"reflect"
 	"strings"
 	"testing"
 )
 
 func fixingGrants() []Grant {
-	runs := FixedRuns{Agent: ptr(AgentName("support")), OnBusy: "enqueue", Limit: &Limit{Key: "user-7", Max: 2}, Metadata: []byte(`{"plan":"free"}`)}
+	runs := FixedRuns{Agent: new(AgentName("support")), OnBusy: "enqueue", Limit: &Limit{Key: "user-7", Max: 2}, Metadata: []byte(`{"plan":"free"}`)}
 	return []Grant{
-		{May: []Verb{MayCreate}, Thread: "acme:42", Runs: &runs}, {May: []Verb{MayRead}, Prefix: ptr("")},
-		{May: []Verb{MayCreate}, Prefix: ptr("acme:"), Runs: &FixedRuns{Agent: ptr(AgentName(""))}}, {May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{}},
-	}
-}
-
-func TestAccessKey(t *testing.T) {
-	t.Parallel()
-	k := NewAccessKey()
-	text := k.Text()
-	if len(text) != 64 || !CheckKeyID(string(k.ID)) {
-		t.Errorf("a key of %d characters with the id %s", len(text), k.ID)
-	}
-	got, err := ParseAccessKey(text)
-	if err != nil || !reflect.DeepEqual(got, k) || got.Public() != k.Public() {
-		t.Errorf("the key is read differently: %v", err)
-	}
-	for _, printed := range []string{fmt.Sprint(k), fmt.Sprintf("%v %+v %#v %s", k, &k, k, k)} {
-		if strings.Contains(printed, text[21:]) || strings.Contains(printed, "Private") {
-			t.Errorf("%q has the secret", printed)
-		}
-	}
-	// The last character of a secret has two bits that nobody uses: another text must not be the same key.
-	last := strings.IndexByte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_", text[63])
-	for _, bad := range []string{
-		"", "rlk_", text[:63], text + "A", text[1:], strings.ToUpper(text[:20]) + text[20:], text[:20] + text[21:], text[:63] + "\n", " " + text,
-		text[:63] + string("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"[last^1]),
-	} {
-		if _, err := ParseAccessKey(bad); err == nil || strings.Contains(err.Error(), text[21:]) {
-			t.Errorf("%d characters: %v", len(bad), err)
-		}
+		{May: []Verb{MayCreate}, Thread: "acme:42", Runs: &runs}, {May: []Verb{MayRead}, Prefix: new("")},
+		{May: []Verb{MayCreate}, Prefix: new("acme:"), Runs: &FixedRuns{Agent: new(AgentName(""))}}, {May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{}},
 	}
 }
 

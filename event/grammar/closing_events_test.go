@@ -1,4 +1,4 @@
-package event
+package grammar
 
 import (
 	"encoding/json"
@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
 )
 
 // TestClosersAreAccepted: wherever a run stops, the cluster's events are valid JSON, match their headers and pass the
@@ -18,7 +20,7 @@ func TestClosersAreAccepted(t *testing.T) {
 		rules := Rules{Strict: true, Run: "r", Thread: "t", Used: func(h IDHash) bool { return used[h] }}
 		p := Progress{}
 		calls, answered := map[string]bool{}, map[string]bool{}
-		take := func(e Event) bool {
+		take := func(e event.Event) bool {
 			w := NewWalk(p, rules)
 			if w.Take(&e.Header) != "" {
 				return false
@@ -28,11 +30,11 @@ func TestClosersAreAccepted(t *testing.T) {
 			}
 			p = w.Progress
 			switch e.Header.Type {
-			case TypeToolCallStart, TypeToolCallChunk:
+			case event.TypeToolCallStart, event.TypeToolCallChunk:
 				if e.Header.ID != "" {
 					calls[e.Header.ID] = true
 				}
-			case TypeToolCallResult:
+			case event.TypeToolCallResult:
 				answered[e.Header.ID] = true
 			}
 			return true
@@ -40,25 +42,25 @@ func TestClosersAreAccepted(t *testing.T) {
 		for range rapid.IntRange(0, 25).Draw(t, "events") {
 			id := rapid.SampledFrom([]string{"a", "b", `quote"d\`, "c\u0001"}).Draw(t, "id")
 			lane := rapid.SampledFrom([]string{"", "", "sub"}).Draw(t, "lane")
-			h := Header{ID: id, MessageID: id + "m", SubagentRunID: lane, Named: true, Type: rapid.SampledFrom([]Type{
-				TypeRunStarted, TypeTextMessageStart, TypeTextMessageEnd, TypeReasoningStart, TypeReasoningMessageStart, TypeToolCallStart,
-				TypeToolCallEnd, TypeToolCallResult, TypeTextMessageChunk, TypeToolCallChunk, TypeStepStarted, TypeSubagentStarted, TypeReasoningMessageChunk,
+			h := event.Header{ID: id, MessageID: id + "m", SubagentRunID: lane, Named: true, Type: rapid.SampledFrom([]event.Type{
+				event.TypeRunStarted, event.TypeTextMessageStart, event.TypeTextMessageEnd, event.TypeReasoningStart, event.TypeReasoningMessageStart, event.TypeToolCallStart,
+				event.TypeToolCallEnd, event.TypeToolCallResult, event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeStepStarted, event.TypeSubagentStarted, event.TypeReasoningMessageChunk,
 			}).Draw(t, "type")}
 			if !p.Started {
-				h = Header{Type: TypeRunStarted}
+				h = event.Header{Type: event.TypeRunStarted}
 			}
-			take(Event{Header: h})
+			take(event.Event{Header: h})
 		}
-		status := rapid.SampledFrom([]Status{StatusLost, StatusCancelled}).Draw(t, "status")
+		status := rapid.SampledFrom([]event.Status{event.StatusLost, event.StatusCancelled}).Draw(t, "status")
 		events := Closers(&p, "r", "t", status)
-		if n := ClosingBytes(&p, "r", "t", status); n == 0 {
+		if n := closingBytes(&p, "r", "t", status); n == 0 {
 			t.Fatal("nothing to write")
 		}
 		for i, e := range events {
 			if !json.Valid(e.Raw) {
 				t.Fatalf("not JSON: %s", e.Raw)
 			}
-			parsed, err := ParseEvent(e.Raw)
+			parsed, err := event.ParseEvent(e.Raw)
 			if err != nil || !reflect.DeepEqual(parsed.Header, e.Header) {
 				t.Fatalf("%s: parsed %+v, carried %+v, %v", e.Raw, parsed.Header, e.Header, err)
 			}
@@ -90,7 +92,7 @@ func TestClosersBytes(t *testing.T) {
 		{Kind: SpanText, ID: "m"}, {Kind: SpanToolCall, ID: "c"}, {Kind: SpanToolCall, ID: "d", Ended: true}, {Kind: SpanToolCall, ID: "e", HasResult: true}, {Kind: SpanStep, ID: "s", Lane: "sub"},
 	}}
 	var got []string
-	for _, e := range Closers(&p, "r", "t", StatusLost) {
+	for _, e := range Closers(&p, "r", "t", event.StatusLost) {
 		got = append(got, string(e.Raw))
 	}
 	want := []string{
@@ -105,4 +107,13 @@ func TestClosersBytes(t *testing.T) {
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Fatalf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
+}
+
+// closingBytes returns how many bytes of JSON [Closers] would write.
+func closingBytes(p *Progress, run event.RunID, thread event.ThreadID, status event.Status) uint64 {
+	n := 0
+	for _, e := range Closers(p, run, thread, status) {
+		n += len(e.Raw)
+	}
+	return uint64(n)
 }

@@ -1,15 +1,18 @@
-package event
+// Package imports has what `runlog import` and the nodes share about imported runs: their source, and the times of their events.
+package imports
 
 import (
 	"bytes"
 	"encoding/json"
 	"strconv"
+
+	"github.com/runlog/runlog/event"
 )
 
-// Import describes the recording from which `runlog import` created a run. It is the field "import" of the run's
+// Source describes the recording from which `runlog import` created a run. It is the field "import" of the run's
 // metadata. The times in the log of such a run are those of the import, so they say nothing about durations: see
-// [RecordedTimes].
-type Import struct {
+// [event.RecordedTimes].
+type Source struct {
 	// File is the name of the file, without its folder.
 	File string `json:"file"`
 	// Digest identifies the recorded events. A later import recognises the run by it.
@@ -19,14 +22,14 @@ type Import struct {
 	DurationMs *int64 `json:"durationMs,omitempty"`
 }
 
-// ImportOf returns the [Import] in a run's metadata. It returns false if the run was not imported.
-func ImportOf(metadata []byte) (Import, bool) {
+// SourceOf returns the [Source] in a run's metadata. It returns false if the run was not imported.
+func SourceOf(metadata []byte) (Source, bool) {
 	var m struct {
-		Import Import `json:"import"`
+		Import Source `json:"import"`
 	}
 	// Most runs are not imported. The search for the field's name spares them the parsing.
 	if !bytes.Contains(metadata, []byte(`"import"`)) || json.Unmarshal(metadata, &m) != nil || m.Import.Digest == "" {
-		return Import{}, false
+		return Source{}, false
 	}
 	return m.Import, true
 }
@@ -35,7 +38,7 @@ func ImportOf(metadata []byte) (Import, bool) {
 // write milliseconds, and LlamaIndex writes seconds. So a number that is a date between 2001 and 2286 in seconds,
 // microseconds or nanoseconds has that unit, and all others are milliseconds. It returns false if the value is not a
 // number, is negative, or is too large.
-func ParseTimestamp(value []byte) (Time, bool) {
+func ParseTimestamp(value []byte) (event.Time, bool) {
 	if len(value) == 0 {
 		return 0, false
 	}
@@ -50,5 +53,5 @@ func ParseTimestamp(value []byte) (Time, bool) {
 	case n >= 1e9 && n < 1e10: // seconds
 		n *= 1e3
 	}
-	return Time(n + 0.5), true
+	return event.Time(n + 0.5), true
 }

@@ -1,10 +1,14 @@
-package event
+package imports
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
 
 func TestParseTimestamp(t *testing.T) {
 	t.Parallel()
-	for value, want := range map[string]Time{
+	for value, want := range map[string]event.Time{
 		"0": 0, "2500": 2500, "1770000000123": 1770000000123, "1770000000": 1770000000000, "1770000000.123": 1770000000123,
 		"1.770000000123e12": 1770000000123, "1770000000123000": 1770000000123, "1770000000123000000": 1770000000123,
 	} {
@@ -19,13 +23,13 @@ func TestParseTimestamp(t *testing.T) {
 	}
 }
 
-func TestImportOf(t *testing.T) {
+func TestSourceOf(t *testing.T) {
 	t.Parallel()
-	if got, ok := ImportOf([]byte(`{"a":1,"import":{"file":"f","digest":"d","durationMs":7}}`)); !ok || got.File != "f" || *got.DurationMs != 7 {
+	if got, ok := SourceOf([]byte(`{"a":1,"import":{"file":"f","digest":"d","durationMs":7}}`)); !ok || got.File != "f" || *got.DurationMs != 7 {
 		t.Errorf("got %+v, %t", got, ok)
 	}
 	for _, metadata := range []string{"", "null", `{"kind":"import"}`, `{"import":true}`, `{"import":{"file":"orders.csv"}}`} {
-		if _, ok := ImportOf([]byte(metadata)); ok {
+		if _, ok := SourceOf([]byte(metadata)); ok {
 			t.Errorf("%s counts as an import", metadata)
 		}
 	}

@@ -1,24 +1,17 @@
-package event
+package grammar
 
-import "fmt"
+import (
+	"fmt"
 
-// The grammar of a run says in which order its events may come. For example, TEXT_MESSAGE_CONTENT needs an open message.
-// Apply checks each append with a [Walk]. A strict run rejects events that break the grammar, and a lenient run only tracks
-// what is open.
-//
-// A [Span] is something that has begun and not ended, such as a message or a tool call. A lane is the agent or subagent that an
-// event comes from. A chunk stream is a span that consists of *_CHUNK events. It has no END event, so other events end it. A lane
-// has at most one open chunk stream.
-//
-// [Progress] has the list of a run's spans. Its method end removes a span, except a tool call that has no result yet. That stays
-// in the list, marked as Ended, until the result comes.
+	"github.com/runlog/runlog/event"
+)
 
 // Rules contains the rules by which a run's grammar is checked.
 type Rules struct {
 	Strict bool
 	// Run and Thread are the ids that RUN_STARTED must have, if it names any.
-	Run    RunID
-	Thread ThreadID
+	Run    event.RunID
+	Thread event.ThreadID
 	// Used reports whether the run has used an id before. It is called only for strict runs.
 	Used func(IDHash) bool
 	// Reuse lets a strict run start an id again if it is not open, because many producers do this. Without Reuse, an id
@@ -45,7 +38,7 @@ func NewWalk(p Progress, r Rules) *Walk { return &Walk{Progress: p, rules: r} }
 
 // Take checks one event and updates the progress. If the event cannot follow, it returns the reason, otherwise "".
 // After a refusal the walk must not be used again.
-func (w *Walk) Take(h *Header) (reason string) {
+func (w *Walk) Take(h *event.Header) (reason string) {
 	if w.Ended() {
 		return "nothing may follow the run's terminal event"
 	}
@@ -53,10 +46,10 @@ func (w *Walk) Take(h *Header) (reason string) {
 		if h.Flaw != "" { // one of the event's own fields is invalid
 			return h.Type.String() + ": " + h.Flaw
 		}
-		if !w.Started && h.Type == TypeUnknown {
+		if !w.Started && h.Type == event.TypeUnknown {
 			return "the first event of a run must be RUN_STARTED, but this event has a type that runlog does not know"
 		}
-		if !w.Started && h.Type != TypeRunStarted {
+		if !w.Started && h.Type != event.TypeRunStarted {
 			return "the first event of a run must be RUN_STARTED, not " + h.Type.String()
 		}
 	}
@@ -69,51 +62,51 @@ func (w *Walk) Take(h *Header) (reason string) {
 }
 
 // advance applies the rule for the event's type. Like the methods below, it returns the reason for a refusal, or "".
-func (w *Walk) advance(h *Header) string {
+func (w *Walk) advance(h *event.Header) string {
 	switch h.Type {
-	case TypeRunStarted:
+	case event.TypeRunStarted:
 		return w.runStarted(h)
-	case TypeRunFinished:
+	case event.TypeRunFinished:
 		return w.runFinished(h)
-	case TypeRunError:
-		w.End = StatusFailed
-	case TypeTextMessageStart:
+	case event.TypeRunError:
+		w.End = event.StatusFailed
+	case event.TypeTextMessageStart:
 		return w.start(SpanText, h)
-	case TypeTextMessageContent:
+	case event.TypeTextMessageContent:
 		return w.checkOpen(SpanText, h)
-	case TypeTextMessageEnd:
+	case event.TypeTextMessageEnd:
 		return w.finish(SpanText, h)
-	case TypeReasoningMessageStart:
+	case event.TypeReasoningMessageStart:
 		return w.start(SpanReasoningMessage, h)
-	case TypeReasoningMessageContent:
+	case event.TypeReasoningMessageContent:
 		return w.checkOpen(SpanReasoningMessage, h)
-	case TypeReasoningMessageEnd:
+	case event.TypeReasoningMessageEnd:
 		return w.finish(SpanReasoningMessage, h)
-	case TypeReasoningStart:
+	case event.TypeReasoningStart:
 		return w.start(SpanReasoning, h)
-	case TypeReasoningEnd:
+	case event.TypeReasoningEnd:
 		return w.finish(SpanReasoning, h)
-	case TypeToolCallStart:
+	case event.TypeToolCallStart:
 		return w.start(SpanToolCall, h)
-	case TypeToolCallArgs:
+	case event.TypeToolCallArgs:
 		return w.checkOpen(SpanToolCall, h)
-	case TypeToolCallEnd:
+	case event.TypeToolCallEnd:
 		return w.finish(SpanToolCall, h)
-	case TypeToolCallResult:
+	case event.TypeToolCallResult:
 		return w.result(h)
-	case TypeTextMessageChunk:
+	case event.TypeTextMessageChunk:
 		return w.chunked(SpanText, h)
-	case TypeReasoningMessageChunk:
+	case event.TypeReasoningMessageChunk:
 		return w.chunked(SpanReasoningMessage, h)
-	case TypeToolCallChunk:
+	case event.TypeToolCallChunk:
 		return w.chunked(SpanToolCall, h)
-	case TypeStepStarted:
+	case event.TypeStepStarted:
 		return w.trackUnchecked(SpanStep, h, true)
-	case TypeStepFinished:
+	case event.TypeStepFinished:
 		return w.trackUnchecked(SpanStep, h, false)
-	case TypeSubagentStarted:
+	case event.TypeSubagentStarted:
 		return w.trackUnchecked(SpanSubagent, h, true)
-	case TypeSubagentFinished, TypeSubagentError:
+	case event.TypeSubagentFinished, event.TypeSubagentError:
 		return w.trackUnchecked(SpanSubagent, h, false)
 	}
 	return ""
@@ -121,9 +114,9 @@ func (w *Walk) advance(h *Header) string {
 
 // closeChunks ends the chunk streams that cannot continue after this event. RAW, ACTIVITY_*, REASONING_ENCRYPTED_VALUE,
 // SUBAGENT_STARTED, chunks and unknown types end no stream.
-func (w *Walk) closeChunks(h *Header) {
+func (w *Walk) closeChunks(h *event.Header) {
 	switch h.Type {
-	case TypeRunStarted, TypeRunFinished, TypeRunError, TypeMessagesSnapshot:
+	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
 		for i := 0; i < len(w.Spans); {
 			if s := &w.Spans[i]; s.Chunked && !s.Ended {
 				n := len(w.Spans)
@@ -133,9 +126,9 @@ func (w *Walk) closeChunks(h *Header) {
 			}
 			i++
 		}
-	case TypeTextMessageChunk, TypeToolCallChunk, TypeReasoningMessageChunk, TypeRaw, TypeUnknown,
-		TypeActivitySnapshot, TypeActivityDelta, TypeReasoningEncryptedValue, TypeSubagentStarted:
-	case TypeSubagentFinished, TypeSubagentError:
+	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk, event.TypeRaw, event.TypeUnknown,
+		event.TypeActivitySnapshot, event.TypeActivityDelta, event.TypeReasoningEncryptedValue, event.TypeSubagentStarted:
+	case event.TypeSubagentFinished, event.TypeSubagentError:
 		w.closeChunkStream(h.ID)
 	default:
 		w.closeChunkStream(h.SubagentRunID)
@@ -149,7 +142,7 @@ func (w *Walk) closeChunkStream(lane string) {
 	}
 }
 
-func (w *Walk) runStarted(h *Header) string {
+func (w *Walk) runStarted(h *event.Header) string {
 	if w.rules.Strict {
 		switch {
 		case w.Started:
@@ -163,7 +156,7 @@ func (w *Walk) runStarted(h *Header) string {
 	return ""
 }
 
-func (w *Walk) runFinished(h *Header) string {
+func (w *Walk) runFinished(h *event.Header) string {
 	if w.rules.Strict {
 		for _, s := range w.Spans {
 			switch {
@@ -175,17 +168,17 @@ func (w *Walk) runFinished(h *Header) string {
 		}
 	}
 	switch h.Outcome {
-	case OutcomeInterrupt:
-		w.End = StatusWaiting
-	case OutcomeCancelled:
-		w.End = StatusCancelled
+	case event.OutcomeInterrupt:
+		w.End = event.StatusWaiting
+	case event.OutcomeCancelled:
+		w.End = event.StatusCancelled
 	default:
-		w.End = StatusCompleted
+		w.End = event.StatusCompleted
 	}
 	return ""
 }
 
-func (w *Walk) start(kind SpanKind, h *Header) string {
+func (w *Walk) start(kind SpanKind, h *event.Header) string {
 	if reason := w.checkStart(kind, h.ID); reason != "" {
 		return reason
 	}
@@ -203,7 +196,7 @@ func (w *Walk) checkStart(kind SpanKind, id string) string {
 		}
 		return ""
 	}
-	hash := HashID(kind, id)
+	hash := hashID(kind, id)
 	if w.used(hash) {
 		return fmt.Sprintf("id %q was used before in this run", id)
 	}
@@ -238,12 +231,12 @@ func (w *Walk) open(s Span) string {
 		}
 		w.remove(i)
 	}
-	if len(w.Spans) >= MaxOpenSpans || w.openBytes()+len(s.ID)+len(s.Lane) > MaxOpenIDBytes {
-		return fmt.Sprintf("over %d ids (or %d bytes of them) would be open at once", MaxOpenSpans, MaxOpenIDBytes)
+	if len(w.Spans) >= MaxOpenSpans || w.openBytes()+len(s.ID)+len(s.Lane) > maxOpenIDBytes {
+		return fmt.Sprintf("over %d ids (or %d bytes of them) would be open at once", MaxOpenSpans, maxOpenIDBytes)
 	}
 	// Answered says that a tool call has its result before its END. The run can have a result with this id already, which was for
 	// a call in an earlier run. Without Reuse, that result counts for the new call. With Reuse, these are two different calls.
-	s.HasResult = s.Kind == SpanToolCall && w.rules.Strict && !w.rules.Reuse && w.used(HashID(spanResult, s.ID))
+	s.HasResult = s.Kind == SpanToolCall && w.rules.Strict && !w.rules.Reuse && w.used(hashID(spanResult, s.ID))
 	w.add(s)
 	return ""
 }
@@ -256,14 +249,14 @@ func (w *Walk) indexOfOpen(kind SpanKind, id string) int {
 	return -1
 }
 
-func (w *Walk) checkOpen(kind SpanKind, h *Header) string {
+func (w *Walk) checkOpen(kind SpanKind, h *event.Header) string {
 	if w.rules.Strict && w.indexOfOpen(kind, h.ID) < 0 {
 		return fmt.Sprintf("id %q is not open", h.ID)
 	}
 	return ""
 }
 
-func (w *Walk) finish(kind SpanKind, h *Header) string {
+func (w *Walk) finish(kind SpanKind, h *event.Header) string {
 	i := w.indexOfOpen(kind, h.ID)
 	if i < 0 {
 		if w.rules.Strict {
@@ -278,10 +271,10 @@ func (w *Walk) finish(kind SpanKind, h *Header) string {
 // result handles the result of a call of this run or of an earlier run of the thread. A call that waits for its result is
 // a span. If there is no such span, the call has its result already, or it belongs to an earlier run. A call of an
 // earlier run can get one result in this run.
-func (w *Walk) result(h *Header) string {
+func (w *Walk) result(h *event.Header) string {
 	i := w.find(SpanToolCall, h.ID)
 	if w.rules.Strict {
-		hash := HashID(spanResult, h.ID)
+		hash := hashID(spanResult, h.ID)
 		used := w.used(hash)
 		// With Reuse, an id can stand for a new call after an earlier one got its result. Then only the present call counts.
 		hasResult := used
@@ -302,7 +295,7 @@ func (w *Walk) result(h *Header) string {
 }
 
 // chunked handles a *_CHUNK event. The event continues the chunk stream of its agent or subagent, or starts a new one.
-func (w *Walk) chunked(kind SpanKind, h *Header) string {
+func (w *Walk) chunked(kind SpanKind, h *event.Header) string {
 	// Find the stream that the chunk continues.
 	lane, open := h.SubagentRunID, -1
 	if h.ID != "" {
@@ -322,7 +315,7 @@ func (w *Walk) chunked(kind SpanKind, h *Header) string {
 }
 
 // beginChunkStream handles a chunk that continues no stream. It ends the lane's present stream, and begins a new one.
-func (w *Walk) beginChunkStream(kind SpanKind, h *Header, lane string) string {
+func (w *Walk) beginChunkStream(kind SpanKind, h *event.Header, lane string) string {
 	w.closeChunkStream(lane)
 	if h.ID == "" {
 		if w.rules.Strict {
@@ -360,7 +353,7 @@ func (w *Walk) streamOfChunkWithoutID(kind SpanKind, lane string) int {
 }
 
 // trackUnchecked records steps and subagents. No rule applies to them, and they can repeat.
-func (w *Walk) trackUnchecked(kind SpanKind, h *Header, start bool) string {
+func (w *Walk) trackUnchecked(kind SpanKind, h *event.Header, start bool) string {
 	i := w.find(kind, h.ID)
 	switch {
 	case start && i < 0:
@@ -369,4 +362,11 @@ func (w *Walk) trackUnchecked(kind SpanKind, h *Header, start bool) string {
 		w.remove(i)
 	}
 	return ""
+}
+
+// HasCall reports whether the events that w has checked so far have a call with this id that waits for its result, or a result
+// with this id.
+func (w *Walk) HasCall(id string) bool {
+	// The walk keeps a call as an open span until its result comes. Of a result, it keeps only a hash of the id.
+	return w.find(SpanToolCall, id) >= 0 || w.used(hashID(spanResult, id))
 }

@@ -1,6 +1,10 @@
-package event
+package grammar
 
-import "crypto/sha256"
+import (
+	"crypto/sha256"
+
+	"github.com/runlog/runlog/event"
+)
 
 // A span is something with a start and an end in a run, such as a message or a tool call. [Progress] tracks the open spans
 // of a run. The grammar checks events against them, and the cluster closes them when it ends the run.
@@ -40,7 +44,7 @@ type Span struct {
 // smaller than an entry.
 const (
 	MaxOpenSpans   = 1024
-	MaxOpenIDBytes = 64 << 10
+	maxOpenIDBytes = 64 << 10
 )
 
 // Progress is the state of a run's grammar. The zero value is a run without events.
@@ -49,18 +53,18 @@ const (
 type Progress struct {
 	Started bool
 	// End is the status with which the run ended. It is StatusRunning or empty while the run is open.
-	End   Status
+	End   event.Status
 	Spans []Span // in order of starting
 	// LastSeq is the Seq of the span that was started last.
 	LastSeq uint64
 }
 
 // Ended reports whether the run has a terminal event.
-func (p *Progress) Ended() bool { return p.End != "" && p.End != StatusRunning }
+func (p *Progress) Ended() bool { return p.End != "" && p.End != event.StatusRunning }
 
 // Open lists the messages and tool calls that have started and not ended.
-func (p *Progress) Open() Open {
-	o := Open{Messages: []string{}, ToolCalls: []string{}}
+func (p *Progress) Open() event.Open {
+	o := event.Open{Messages: []string{}, ToolCalls: []string{}}
 	for _, s := range p.Spans {
 		switch {
 		case s.Kind == SpanText || s.Kind == SpanReasoningMessage:
@@ -76,8 +80,8 @@ func (p *Progress) Open() Open {
 // can choose two ids with the same hash and block an id with another one.
 type IDHash [16]byte
 
-// HashID returns the hash of an id used as kind.
-func HashID(kind SpanKind, id string) IDHash {
+// hashID returns the hash of an id used as kind.
+func hashID(kind SpanKind, id string) IDHash {
 	var buf [128]byte
 	h := sha256.Sum256(append(append(buf[:0], byte(kind)), id...))
 	return IDHash(h[:16])

@@ -1,15 +1,17 @@
-package event
+package interrupts
 
 import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/event"
 )
 
 func TestExpiresAt(t *testing.T) {
 	t.Parallel()
-	noon := Time(time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC).UnixMilli())
-	for value, want := range map[string]Time{
+	noon := event.Time(time.Date(2030, 1, 2, 12, 0, 0, 0, time.UTC).UnixMilli())
+	for value, want := range map[string]event.Time{
 		`"2030-01-02T12:00:00Z"`: noon, `"2030-01-02T12:00:00.5Z"`: noon + 500, `"2030-01-02T12:00:00.123456"`: noon + 123,
 		`"2030-01-02 13:30:00+01:30"`: noon, `"2030-01-02T07:00-0500"`: noon, `"2030-01-02T14:00:00\u002b02"`: noon,
 		`"20300102T120000Z"`: noon, `"2030-01-02 12:00:00 UTC"`: noon, `"1893585600"`: 0,
@@ -32,16 +34,16 @@ func FuzzPlainAnswers(f *testing.F) {
 		f.Add(input)
 	}
 	f.Fuzz(func(t *testing.T, input string) {
-		e, err := ParseEvent([]byte(`{"type":"RUN_STARTED","input":` + input + `}`))
+		e, err := event.ParseEvent([]byte(`{"type":"RUN_STARTED","input":` + input + `}`))
 		var read struct {
 			Input struct {
 				Resume []struct{ InterruptID, Status string }
 			}
 		}
-		if err != nil || e.Header.Type != TypeRunStarted || !HasPlainDecisions(&e) || json.Unmarshal(e.Raw, &read) != nil {
+		if err != nil || e.Header.Type != event.TypeRunStarted || !HasPlainDecisions(&e) || json.Unmarshal(e.Raw, &read) != nil {
 			return
 		}
-		var checked []DecisionRef
+		var checked []event.DecisionRef
 		if d := e.Header.Dialogue; d != nil {
 			checked = d.Decisions
 		}
@@ -49,7 +51,7 @@ func FuzzPlainAnswers(f *testing.F) {
 			t.Fatalf("the cluster checks %v, and a host reads %v", checked, read.Input.Resume)
 		}
 		for i, a := range read.Input.Resume {
-			if checked[i].Cancelled != (a.Status == string(InterruptCancelled)) {
+			if checked[i].Cancelled != (a.Status == string(event.InterruptCancelled)) {
 				t.Fatalf("the cluster checks %v, and a host reads %v", checked[i], a)
 			}
 		}

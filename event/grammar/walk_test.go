@@ -1,10 +1,11 @@
-package event
+package grammar
 
 import (
 	"encoding/json"
 	"strings"
 	"testing"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
 )
 
@@ -19,7 +20,7 @@ func walkBy(t *testing.T, rules Rules, lines ...string) (*Walk, int, string) {
 	rules.Run, rules.Thread = "r", "t"
 	w := NewWalk(Progress{}, rules)
 	for i, l := range lines {
-		e, err := ParseEvent([]byte(l))
+		e, err := event.ParseEvent([]byte(l))
 		if err != nil {
 			t.Fatalf("%s: %v", l, err)
 		}
@@ -105,28 +106,28 @@ func TestStrictAccepts(t *testing.T) {
 		name   string
 		events []string
 		open   int
-		end    Status
+		end    event.Status
 	}{
-		{"a whole run", []string{started, textStart, textDelta, textEnd, callStart, callArgs, callEnd, result, finished}, 0, StatusCompleted},
-		{"ids absent", []string{`{"type":"RUN_STARTED"}`, finished}, 0, StatusCompleted},
-		{"RUN_ERROR with things open", []string{started, textStart, callStart, errored}, 2, StatusFailed},
-		{"a result before END", []string{started, callStart, result, callArgs, callEnd, finished}, 0, StatusCompleted},
-		{"a result for an earlier run's call", []string{started, result, finished}, 0, StatusCompleted},
-		{"a call without result", []string{started, callStart, callEnd, finished}, 1, StatusCompleted},
-		{"chunks", []string{started, chunkM, chunkBare, raw, chunkBare, chunkN, finished}, 0, StatusCompleted},
-		{"steps open and unmatched", []string{started, `{"type":"STEP_FINISHED","stepName":"x"}`, `{"type":"STEP_STARTED","stepName":"x"}`, finished}, 1, StatusCompleted},
-		{"a reasoning span open", []string{started, `{"type":"REASONING_START","messageId":"z"}`, finished}, 1, StatusCompleted},
-		{"unknown types", []string{started, `{"type":"FOO","messageId":3}`, finished}, 0, StatusCompleted},
-		{"a message that goes on after a call", []string{started, textStart, textDelta, textEnd, callStart, callEnd, result, textStart, textDelta, textEnd, finished}, 0, StatusCompleted},
-		{"a call id in every turn", []string{started, callStart, callArgs, callEnd, result, callStart, callArgs, callEnd, result, finished}, 0, StatusCompleted},
-		{"a call id again after an earlier run's result", []string{started, result, callStart, callEnd, result, finished}, 0, StatusCompleted},
-		{"a call that is told again before its result", []string{started, callStart, callEnd, callStart, callEnd, result, finished}, 0, StatusCompleted},
-		{"a call id again, not answered", []string{started, callStart, callEnd, result, callStart, callEnd, finished}, 1, StatusCompleted},
-		{"a chunk reopening an id", []string{started, chunkM, chunkN, chunkM, finished}, 0, StatusCompleted},
-		{"one id for a text and a call", []string{started, `{"type":"TEXT_MESSAGE_START","messageId":"c"}`, callStart, callEnd, `{"type":"TEXT_MESSAGE_END","messageId":"c"}`, finished}, 1, StatusCompleted},
-		{"interrupt", []string{started, `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"confirmation"}]}}`}, 0, StatusWaiting},
-		{"cancelled", []string{started, `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`}, 0, StatusCancelled},
-		{"a subagent's chunks beside the parent's", []string{started, chunkM, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"s","subagentRunId":"sub","delta":"x"}`, chunkBare, finished}, 0, StatusCompleted},
+		{"a whole run", []string{started, textStart, textDelta, textEnd, callStart, callArgs, callEnd, result, finished}, 0, event.StatusCompleted},
+		{"ids absent", []string{`{"type":"RUN_STARTED"}`, finished}, 0, event.StatusCompleted},
+		{"RUN_ERROR with things open", []string{started, textStart, callStart, errored}, 2, event.StatusFailed},
+		{"a result before END", []string{started, callStart, result, callArgs, callEnd, finished}, 0, event.StatusCompleted},
+		{"a result for an earlier run's call", []string{started, result, finished}, 0, event.StatusCompleted},
+		{"a call without result", []string{started, callStart, callEnd, finished}, 1, event.StatusCompleted},
+		{"chunks", []string{started, chunkM, chunkBare, raw, chunkBare, chunkN, finished}, 0, event.StatusCompleted},
+		{"steps open and unmatched", []string{started, `{"type":"STEP_FINISHED","stepName":"x"}`, `{"type":"STEP_STARTED","stepName":"x"}`, finished}, 1, event.StatusCompleted},
+		{"a reasoning span open", []string{started, `{"type":"REASONING_START","messageId":"z"}`, finished}, 1, event.StatusCompleted},
+		{"unknown types", []string{started, `{"type":"FOO","messageId":3}`, finished}, 0, event.StatusCompleted},
+		{"a message that goes on after a call", []string{started, textStart, textDelta, textEnd, callStart, callEnd, result, textStart, textDelta, textEnd, finished}, 0, event.StatusCompleted},
+		{"a call id in every turn", []string{started, callStart, callArgs, callEnd, result, callStart, callArgs, callEnd, result, finished}, 0, event.StatusCompleted},
+		{"a call id again after an earlier run's result", []string{started, result, callStart, callEnd, result, finished}, 0, event.StatusCompleted},
+		{"a call that is told again before its result", []string{started, callStart, callEnd, callStart, callEnd, result, finished}, 0, event.StatusCompleted},
+		{"a call id again, not answered", []string{started, callStart, callEnd, result, callStart, callEnd, finished}, 1, event.StatusCompleted},
+		{"a chunk reopening an id", []string{started, chunkM, chunkN, chunkM, finished}, 0, event.StatusCompleted},
+		{"one id for a text and a call", []string{started, `{"type":"TEXT_MESSAGE_START","messageId":"c"}`, callStart, callEnd, `{"type":"TEXT_MESSAGE_END","messageId":"c"}`, finished}, 1, event.StatusCompleted},
+		{"interrupt", []string{started, `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"confirmation"}]}}`}, 0, event.StatusWaiting},
+		{"cancelled", []string{started, `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`}, 0, event.StatusCancelled},
+		{"a subagent's chunks beside the parent's", []string{started, chunkM, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"s","subagentRunId":"sub","delta":"x"}`, chunkBare, finished}, 0, event.StatusCompleted},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -164,18 +165,18 @@ func TestIdsOnce(t *testing.T) {
 func TestOpenLimits(t *testing.T) {
 	t.Parallel()
 	w := NewWalk(Progress{Started: true}, Rules{Strict: true})
-	id := func(i int) string { return strings.Repeat("i", 10) + Offset(i).String() }
+	id := func(i int) string { return strings.Repeat("i", 10) + event.Offset(i).String() }
 	for i := range MaxOpenSpans {
-		if reason := w.Take(&Header{Type: TypeTextMessageStart, ID: id(i)}); reason != "" {
+		if reason := w.Take(&event.Header{Type: event.TypeTextMessageStart, ID: id(i)}); reason != "" {
 			t.Fatalf("%d: %s", i, reason)
 		}
 	}
-	if reason := w.Take(&Header{Type: TypeTextMessageStart, ID: id(MaxOpenSpans)}); !strings.Contains(reason, "at once") {
+	if reason := w.Take(&event.Header{Type: event.TypeTextMessageStart, ID: id(MaxOpenSpans)}); !strings.Contains(reason, "at once") {
 		t.Fatalf("got %q", reason)
 	}
 	w = NewWalk(Progress{Started: true}, Rules{Strict: true})
 	for i := 0; ; i++ {
-		if reason := w.Take(&Header{Type: TypeTextMessageStart, ID: strings.Repeat("i", 1000) + Offset(i).String()}); reason != "" {
+		if reason := w.Take(&event.Header{Type: event.TypeTextMessageStart, ID: strings.Repeat("i", 1000) + event.Offset(i).String()}); reason != "" {
 			if i < 50 || i > 70 {
 				t.Fatalf("refused at %d: %s", i, reason)
 			}
@@ -206,11 +207,11 @@ func TestCorpus(t *testing.T) {
 func corpusWalk(t *testing.T, events []json.RawMessage) (at int, reason string) {
 	var w *Walk
 	for i, raw := range events {
-		e, err := ParseEvent(raw)
+		e, err := event.ParseEvent(raw)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if w == nil || w.Ended() && e.Header.Type == TypeRunStarted {
+		if w == nil || w.Ended() && e.Header.Type == event.TypeRunStarted {
 			w = NewWalk(Progress{}, Rules{Strict: true, Reuse: true, Run: e.Header.RunID, Thread: e.Header.ThreadID})
 		}
 		if w.Ended() {

@@ -1,3 +1,0 @@
-package event
-
-func ptr[T any](v T) *T { return &v }
