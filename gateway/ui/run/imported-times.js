@@ -47,7 +47,7 @@ export async function recordedTimes(run) {
 }
 
 /**
- * Reads a timestamp as event.ParseTimestamp does, because frameworks use several units.
+ * Reads a timestamp as imports.ParseTimestamp does, because frameworks use several units.
  * @param {unknown} n
  * @returns {number} -1 if it is no time
  */
