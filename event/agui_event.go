@@ -47,7 +47,7 @@ type Header struct {
 	Outcome Outcome
 	// Dialogue lists the interrupts that a RUN_STARTED resumes or a RUN_FINISHED raises. nil means none.
 	Dialogue *Dialogue
-	// CallsReview is for an event that can put whole tool calls into the transcript ([ListsCalls]), and so could replace an
+	// CallsReview is for an event that can put whole tool calls into the transcript ([interrupts.ListsCalls]), and so could replace an
 	// approved call. If an approval waits behind the event's run, the node that proposes the event checks this first.
 	// CallsReview is the version of the thread at that check: see [Review].
 	CallsReview Review
@@ -72,7 +72,7 @@ type Producer struct {
 	ID    ProducerID
 	Epoch uint64
 	Seq   uint64
-	// Key replaces the other fields for an append that has only an Idempotency-Key, from [LevelSafeDefaults] on. The log numbers
+	// Key replaces the other fields for an append that has only an Idempotency-Key, from [command.LevelSafeDefaults] on. The log numbers
 	// such appends itself, as those of the producer without an id.
 	Key IdempotencyKey
 }
@@ -89,7 +89,7 @@ type Batch struct {
 	Expect *Offset
 	// Producer makes it safe to repeat the request. It is nil if the request named no producer.
 	Producer *Producer
-	// BodyHash detects another request with the same sequence number: [HashBody].
+	// BodyHash detects another request with the same sequence number: [command.HashBody].
 	BodyHash uint64
 	Events   []Event
 	// Sender is set only in a secure cluster, and only if the batch can create its run.

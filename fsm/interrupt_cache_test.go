@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
@@ -13,7 +15,7 @@ func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
 	defer m.close(t)
 	expect := func(want string) {
 		t.Helper()
-		v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+		v, err := m.Thread(t.Context(), "t", reads.ThreadQuery{})
 		if err != nil || len(v.Interrupts) != 1 || string(v.Interrupts[0].Response) != want {
 			t.Fatalf("%+v, %v; want the answer %q", v.Interrupts, err, want)
 		}
@@ -21,7 +23,7 @@ func TestDecisionThatWasReadVanishesWithItsRun(t *testing.T) {
 	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished))
 	expect(`{"for":"i"}`)
 	expect(`{"for":"i"}`)
-	m.do(t, event.DeleteRun{Run: "answers"})
+	m.do(t, command.DeleteRun{Run: "answers"})
 	expect("")
 }
 
@@ -50,6 +52,6 @@ func TestPendingInterruptsOfAllThreadsFollowFlushes(t *testing.T) {
 	expect("b")
 	m.restoreFrom(t, m)
 	expect("b")
-	m.do(t, event.DeleteRun{Run: "second"})
+	m.do(t, command.DeleteRun{Run: "second"})
 	expect()
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/workload"
 	"github.com/runlog/runlog/projection"
 )
@@ -54,7 +56,7 @@ func (m *machine) readResults() map[string]string {
 		about("inbox", r.RunID)(m.Inbox(ctx, r.RunID))
 	}
 	for id := range threads {
-		about("thread", id)(m.Thread(ctx, id, event.ThreadQuery{}))
+		about("thread", id)(m.Thread(ctx, id, reads.ThreadQuery{}))
 		about("runs of a thread", id)(m.Runs(ctx, event.RunQuery{ThreadID: id}))
 		about("records of a thread", id)(m.ThreadRecords(ctx, id, event.ThreadCursor{}, 100, 1<<20))
 		about("call", id)(m.Called(ctx, id))
@@ -72,7 +74,7 @@ func (m *machine) readResults() map[string]string {
 	about("threads")(m.Threads(ctx, "", 0, ""))
 	about("changes")(m.Changes(ctx, m.state.Meta().Changes.First, 1000))
 	leases, unreadable := m.Leases()
-	about("leases")(slices.DeleteFunc(leases, func(v event.LeaseView) bool { return v.Agents != nil }), len(unreadable))
+	about("leases")(slices.DeleteFunc(leases, func(v command.LeaseView) bool { return v.Agents != nil }), len(unreadable))
 	about("runs of a holder")(m.HolderRuns("h"))
 	about("agents")(m.RunsByAgent())
 	about("timeouts")(m.HasOverdueTimeout())

@@ -20,6 +20,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
@@ -39,8 +41,8 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 		c := &conversations{t: t, packs: newPacksInMemory(), unwritten: map[event.RunID][]string{}}
 		c.m = openIndexed(t, dir, c.packs)
 		defer func() { c.m.close(t) }()
-		c.m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
-		c.m.do(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		c.m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
+		c.m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 		scanTime := rapid.SampledFrom([]time.Duration{-1, time.Hour}).Draw(t, "scan time")
 		for range rapid.IntRange(2, 4).Draw(t, "rounds") {
 			for range rapid.IntRange(2, 8).Draw(t, "changes") {
@@ -145,7 +147,7 @@ func (c *conversations) begin() {
 		input = append(input, fmt.Sprintf(`{"id":%q,"role":"user","content":%s}`, c.id(), jsonString(c.text())))
 	}
 	start := ev(c.t, `{"type":"RUN_STARTED","input":{"messages":[`+strings.Join(input, ",")+`]}}`)
-	c.apply(event.CreateRun{Run: id, Thread: thread, Started: &start})
+	c.apply(command.CreateRun{Run: id, Thread: thread, Started: &start})
 	var events []string
 	for range rapid.IntRange(0, 3).Draw(c.t, "parts") {
 		events = append(events, c.part()...)
@@ -156,7 +158,7 @@ func (c *conversations) begin() {
 	c.write(id)
 }
 
-func (c *conversations) apply(cmd event.Command) {
+func (c *conversations) apply(cmd command.Command) {
 	if res := c.m.do(c.t, cmd)[0]; res.Refusal != nil {
 		c.t.Fatalf("%+v: %v", cmd, res.Refusal)
 	}
@@ -184,7 +186,7 @@ func (c *conversations) change() {
 			c.write(id)
 			return
 		}
-		c.apply(event.DeleteRun{Run: id})
+		c.apply(command.DeleteRun{Run: id})
 		c.runs = slices.DeleteFunc(c.runs, func(r event.RunID) bool { return r == id })
 	}
 }
@@ -232,14 +234,14 @@ func (c *conversations) changeFile(change func(path string, data []byte) error) 
 	}
 }
 
-func (c *conversations) caller() event.Readable {
-	may := event.Readable{Prefixes: pickOne(c.t, []string{""}, []string{""}, []string{"a:"}, []string{"b:", "a:id1"}, nil)}
+func (c *conversations) caller() reads.Readable {
+	may := reads.Readable{Prefixes: pickOne(c.t, []string{""}, []string{""}, []string{"a:"}, []string{"b:", "a:id1"}, nil)}
 	may.Threads = rapid.SliceOfN(rapid.SampledFrom(sampleThreads), 0, 1).Draw(c.t, "threads")
 	may.Runs = rapid.SliceOfN(rapid.SampledFrom(append([]event.RunID{"none"}, c.runs...)), 0, 2).Draw(c.t, "runs")
 	return may
 }
 
-func mayRead(may event.Readable, r *event.Run) bool {
+func mayRead(may reads.Readable, r *event.Run) bool {
 	return slices.ContainsFunc(may.Prefixes, func(p string) bool {
 		return strings.HasPrefix(string(r.RunID), p) || strings.HasPrefix(string(r.ThreadID), p)
 	}) ||
@@ -316,7 +318,7 @@ func messageText(m gjson.Result) string {
 	return comparableText(text)
 }
 
-func (c *conversations) checkSearch(runs []shownRun, may event.Readable, f event.RunFilter) {
+func (c *conversations) checkSearch(runs []shownRun, may reads.Readable, f event.RunFilter) {
 	phrase := rapid.SliceOfN(rapid.SampledFrom(sampleWords), 1, 2).Draw(c.t, "phrase")
 	terms := []string{strings.Join(phrase, " "), pickOne(c.t, "#", "#", "rass", "明", "look")}
 	var want, got []string
@@ -360,7 +362,7 @@ func (c *conversations) firstOffset(run event.RunID, message string) int {
 	return slices.IndexFunc(c.m.raws(c.t, run, 0), func(raw string) bool { return strings.Contains(raw, `"`+message+`"`) })
 }
 
-func (c *conversations) checkStats(runs []shownRun, may event.Readable, f event.RunFilter) {
+func (c *conversations) checkStats(runs []shownRun, may reads.Readable, f event.RunFilter) {
 	got, err := c.m.Stats(context.Background(), f, may)
 	if err != nil {
 		c.t.Fatal(err)

@@ -13,16 +13,18 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
-var allRuns = event.Readable{Prefixes: []string{""}}
+var allRuns = reads.Readable{Prefixes: []string{""}}
 
 // addRun writes an ended run. input is the content of its list of messages.
 func (m *machine) addRun(t tb, run event.RunID, thread event.ThreadID, input string, events ...string) {
 	t.Helper()
 	start := ev(t, `{"type":"RUN_STARTED","input":{"messages":[`+input+`]}}`)
 	end := `{"type":"RUN_FINISHED","usage":[{"inputTokens":10,"outputTokens":1}]}`
-	create := event.CreateRun{Run: run, Thread: thread, Started: &start, Grammar: event.GrammarLenient}
+	create := command.CreateRun{Run: run, Thread: thread, Started: &start, Grammar: event.GrammarLenient}
 	for _, res := range m.do(t, create, batch(t, run, append(events, end)...)) {
 		if res.Refusal != nil {
 			t.Fatal(res.Refusal)
@@ -39,7 +41,7 @@ func textChunk(id, text string) string {
 }
 
 // hits returns the hits of a search as "run/message".
-func (m *machine) hits(t tb, words string, may event.Readable) (string, event.SearchPage) {
+func (m *machine) hits(t tb, words string, may reads.Readable) (string, event.SearchPage) {
 	t.Helper()
 	page, err := m.Search(context.Background(), event.SearchQuery{Words: words}, may)
 	if err != nil {
@@ -130,7 +132,7 @@ func TestFindingWithArchivedRuns(t *testing.T) {
 	joined.restoreFrom(t, m)
 	packs.reset(func(context.Context) error { return errors.New("down") })
 
-	ctx, tenant := context.Background(), event.Readable{Prefixes: []string{"a:"}}
+	ctx, tenant := context.Background(), reads.Readable{Prefixes: []string{"a:"}}
 	for _, node := range []*machine{m, joined} {
 		if got, page := node.hits(t, "word", tenant); got != "a:new/q" || page.ScannedRuns != 1 || page.ArchivedRuns != 1 {
 			t.Errorf("search: %+v", page)
@@ -159,7 +161,7 @@ func TestFindingWhileRunsChange(t *testing.T) {
 	for range 3 {
 		readers.Go(func() {
 			for ctx.Err() == nil {
-				_, searchErr := m.Search(ctx, event.SearchQuery{Words: "word"}, event.Readable{Prefixes: []string{"r"}, Threads: []event.ThreadID{"t"}})
+				_, searchErr := m.Search(ctx, event.SearchQuery{Words: "word"}, reads.Readable{Prefixes: []string{"r"}, Threads: []event.ThreadID{"t"}})
 				_, statsErr := m.Stats(ctx, event.RunFilter{}, allRuns)
 				_, summaryErr := m.ThreadSummary(ctx, "t")
 				if err := errors.Join(searchErr, statsErr, summaryErr); err != nil && ctx.Err() == nil {
@@ -171,7 +173,7 @@ func TestFindingWhileRunsChange(t *testing.T) {
 	for i := range 90 {
 		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", listedMessage("q", "user", "word"))
 		if i%3 == 2 {
-			m.do(t, event.DeleteRun{Run: event.RunID(fmt.Sprint("r", i-2))})
+			m.do(t, command.DeleteRun{Run: event.RunID(fmt.Sprint("r", i-2))})
 			m.flushNow(t)
 		}
 	}
@@ -183,7 +185,7 @@ func TestFindingWhileRunsChange(t *testing.T) {
 }
 
 // pages returns the hits of all pages of one hit each as "run/message", and the cursors. It calls between after the first.
-func (m *machine) pages(t tb, q event.SearchQuery, may event.Readable, between func()) (hits, cursors []string) {
+func (m *machine) pages(t tb, q event.SearchQuery, may reads.Readable, between func()) (hits, cursors []string) {
 	t.Helper()
 	for q.Limit = 1; ; {
 		page, err := m.Search(context.Background(), q, may)
@@ -205,15 +207,15 @@ func (m *machine) pages(t tb, q event.SearchQuery, may event.Readable, between f
 // openRunAt writes an open run with two hits for "word". It starts at the given time.
 func (m *machine) openRunAt(t tb, at event.Time, run event.RunID) {
 	t.Helper()
-	create := event.CreateRun{Run: run, Thread: event.ThreadID(event.Tenant(run) + "t"), Grammar: event.GrammarLenient}
-	entry := event.Entry{Time: at, Commands: []event.Command{create, batch(t, run, textChunk("1", "word"), textChunk("2", "word"))}}
-	m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, entry)})
+	create := command.CreateRun{Run: run, Thread: event.ThreadID(event.Tenant(run) + "t"), Grammar: event.GrammarLenient}
+	entry := command.Entry{Time: at, Commands: []command.Command{create, batch(t, run, textChunk("1", "word"), textChunk("2", "word"))}}
+	m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: command.AppendEntry(nil, entry)})
 }
 
 // A tenant gets the same pages and cursors, whatever other tenants have written.
 func TestSearchCursorsShowNothingOfOthers(t *testing.T) {
 	t.Parallel()
-	tenant := event.Readable{Prefixes: []string{"a:"}}
+	tenant := reads.Readable{Prefixes: []string{"a:"}}
 	var seen [2][]string
 	for others := range seen {
 		m := open(t, "")
@@ -238,14 +240,14 @@ func TestSearchCursorsShowNothingOfOthers(t *testing.T) {
 
 func TestSearchCursorOfAChangedRun(t *testing.T) {
 	t.Parallel()
-	end, remove := batch(t, "a:2", finished), event.DeleteRun{Run: "a:2"}
+	end, remove := batch(t, "a:2", finished), command.DeleteRun{Run: "a:2"}
 	for name, c := range map[string]struct {
 		older   event.Time // when a:1 started; a:2 started at 20
-		changes []event.Command
+		changes []command.Command
 	}{
-		"ended":                   {20, []event.Command{end}},
-		"deleted":                 {10, []event.Command{end, remove}},
-		"deleted, with a sibling": {20, []event.Command{end, remove}},
+		"ended":                   {20, []command.Command{end}},
+		"deleted":                 {10, []command.Command{end, remove}},
+		"deleted, with a sibling": {20, []command.Command{end, remove}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := open(t, "")
@@ -253,7 +255,7 @@ func TestSearchCursorOfAChangedRun(t *testing.T) {
 			m.openRunAt(t, c.older, "a:1")
 			m.openRunAt(t, 20, "a:2")
 			q := event.SearchQuery{Words: "word", RunFilter: event.RunFilter{Status: event.StatusRunning}}
-			hits, _ := m.pages(t, q, event.Readable{Threads: []event.ThreadID{"a:t"}}, func() {
+			hits, _ := m.pages(t, q, reads.Readable{Threads: []event.ThreadID{"a:t"}}, func() {
 				m.do(t, c.changes...)
 				m.openRunAt(t, 5000, "a:newer")
 			})
@@ -273,13 +275,13 @@ func TestLateFailuresWithFilters(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`
 	for i, failed := range []bool{false, true, true} {
 		run := event.RunID(fmt.Sprint("asks", i))
-		m.do(t, event.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, interruptedEnd(string(run))))
+		m.do(t, command.CreateRun{Run: run, Thread: "t", Grammar: event.GrammarLenient}, batch(t, run, call, interruptedEnd(string(run))))
 		m.addRun(t, event.RunID(fmt.Sprint("answers", i)), "t", "",
 			fmt.Sprintf(`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"","metadata":{"failed":%v}}`, failed))
 	}
 	for name, c := range map[string]struct {
 		filter        event.RunFilter
-		may           event.Readable
+		may           reads.Readable
 		calls, failed uint64
 	}{
 		"all":      {event.RunFilter{}, allRuns, 3, 2},
@@ -287,7 +289,7 @@ func TestLateFailuresWithFilters(t *testing.T) {
 		"until":    {event.RunFilter{Until: new(event.Time(1004))}, allRuns, 2, 1},
 		"prefix":   {event.RunFilter{Prefix: "asks1"}, allRuns, 1, 1},
 		"success":  {event.RunFilter{Prefix: "asks0"}, allRuns, 1, 0},
-		"a ticket": {event.RunFilter{Status: event.StatusWaiting}, event.Readable{Runs: []event.RunID{"asks1"}}, 1, 0},
+		"a ticket": {event.RunFilter{Status: event.StatusWaiting}, reads.Readable{Runs: []event.RunID{"asks1"}}, 1, 0},
 	} {
 		s, err := m.Stats(t.Context(), c.filter, c.may)
 		if want := []event.ToolStats{{Name: "pay", Calls: c.calls, Failed: c.failed}}; err != nil || !slices.Equal(s.Tools, want) {

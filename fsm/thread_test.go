@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 )
 
 const (
@@ -59,9 +61,9 @@ func (m *machine) threadRaws(t tb, id event.ThreadID, after event.ThreadCursor, 
 	}
 }
 
-func (m *machine) thread(t tb, id event.ThreadID) event.ThreadView {
+func (m *machine) thread(t tb, id event.ThreadID) reads.ThreadView {
 	t.Helper()
-	v, err := m.Thread(ctxOf(t), id, event.ThreadQuery{})
+	v, err := m.Thread(ctxOf(t), id, reads.ThreadQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,25 +104,25 @@ func TestThreadOrder(t *testing.T) {
 		if v.Cursor != (event.ThreadCursor{Ordinal: 1, Offset: 2}) || v.ActiveRun == nil || v.ActiveRun.RunID != "d" || len(v.Runs) != 4 || v.Runs[0].RunID != "d" {
 			t.Fatalf("%s: %+v", where, v)
 		}
-		v, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "d", Limit: 1})
+		v, err := m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "d", Limit: 1})
 		if err != nil || len(v.Runs) != 1 || v.NextCursor == "" {
 			t.Fatalf("%s: %+v, %v", where, v, err)
 		}
-		v, err = m.Thread(t.Context(), "t", event.ThreadQuery{Head: "d", Limit: 1, Before: v.NextCursor})
+		v, err = m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "d", Limit: 1, Before: v.NextCursor})
 		if err != nil || len(v.Runs) != 1 || v.Runs[0].RunID != "a" || v.NextCursor != "" {
 			t.Fatalf("%s: %+v, %v", where, v, err)
 		}
-		if _, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "nobody"}); !errors.Is(err, event.ErrRunNotFound) {
+		if _, err := m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "nobody"}); !errors.Is(err, event.ErrRunNotFound) {
 			t.Fatal(err)
 		}
 	})
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), finished), batch(t, "b", inThread("b"), finished), batch(t, "c", inThread("c"), finished))
 		m.flushNow(t)
-		m.do(t, event.DeleteRun{Run: "b"})
+		m.do(t, command.DeleteRun{Run: "b"})
 		m.flushNow(t)
 		m.do(t, batch(t, "d", inThread("d"), finished))
-		m.do(t, event.DeleteRun{Run: "d"})
+		m.do(t, command.DeleteRun{Run: "d"})
 	}, func(m *machine, where string) {
 		got, end := m.threadRaws(t, "t", event.ThreadCursor{}, 2)
 		v := m.thread(t, "t")
@@ -146,7 +148,7 @@ func TestInterrupts(t *testing.T) {
 			t.Fatalf("%s: %q, want %q", where, got, want)
 		}
 	}
-	refused := func(m *machine, c event.Command, want event.InterruptNotPending) {
+	refused := func(m *machine, c command.Command, want event.InterruptNotPending) {
 		t.Helper()
 		var got *event.InterruptNotPending
 		if r := m.do(t, c)[0]; !errors.As(asError(r.Refusal), &got) || *got != want {
@@ -162,7 +164,7 @@ func TestInterrupts(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		m.flushNow(t)
-		refused(m, event.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, resumingStart("resolved", "j", "i")))},
+		refused(m, command.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, resumingStart("resolved", "j", "i")))},
 			event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b {"for":"i"}`, `j pending a  `)
@@ -173,7 +175,7 @@ func TestInterrupts(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i", "j")))
 		m.do(t, batch(t, "b", resumingStart("resolved", "i", "j")), batch(t, "b", failed))
-		create := event.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
+		create := command.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
 		if r := m.do(t, create)[0]; !r.Created {
 			t.Fatalf("%+v", r)
 		}
@@ -187,14 +189,14 @@ func TestInterrupts(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")), batch(t, "b", resumingStart("resolved", "i"), finished))
 		m.flushNow(t)
-		m.do(t, event.DeleteRun{Run: "b"})
+		m.do(t, command.DeleteRun{Run: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b `)
 	})
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")))
 		m.flushNow(t)
-		m.do(t, event.DeleteRun{Run: "a"})
+		m.do(t, command.DeleteRun{Run: "a"})
 		refused(m, batch(t, "b", resumingStart("resolved", "i")), event.InterruptNotPending{InterruptID: "i"})
 	}, func(m *machine, where string) {
 		status(m, where)
@@ -214,12 +216,12 @@ func TestDeleteThread(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i")), batch(t, "b", inThread("b")))
-		if r := m.do(t, event.DeleteThread{Thread: "t"})[0]; !errors.Is(asError(r.Refusal), event.ErrRunActive) {
+		if r := m.do(t, command.DeleteThread{Thread: "t"})[0]; !errors.Is(asError(r.Refusal), event.ErrRunActive) {
 			t.Fatalf("%+v", r)
 		}
 		m.do(t, batch(t, "b", finished))
 		m.flushNow(t)
-		if r := m.do(t, event.DeleteThread{Thread: "t"}, event.DeleteThread{Thread: "nobody"}); r[0].Refusal != nil || r[1].Refusal != nil {
+		if r := m.do(t, command.DeleteThread{Thread: "t"}, command.DeleteThread{Thread: "nobody"}); r[0].Refusal != nil || r[1].Refusal != nil {
 			t.Fatalf("%+v", r)
 		}
 		if r := m.do(t, batch(t, "a", inThread("a")))[0]; !errors.Is(asError(r.Refusal), event.ErrRunDeleted) {
@@ -240,7 +242,7 @@ func TestThreadsByActivity(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		for i := range 20 {
 			run := event.RunID(fmt.Sprintf("r%02d", i))
-			m.do(t, event.CreateRun{Run: run, Thread: event.ThreadID("t" + run), Started: ptr(ev(t, started))})
+			m.do(t, command.CreateRun{Run: run, Thread: event.ThreadID("t" + run), Started: ptr(ev(t, started))})
 			if i%3 > 0 {
 				m.do(t, batch(t, run, finished))
 			}
@@ -278,7 +280,7 @@ func TestThreadsByActivity(t *testing.T) {
 		if list, next, err := m.Threads(t.Context(), "tr1", 100, ""); err != nil || len(list) != 10 || next != "" {
 			t.Fatalf("%s: %v %q %v", where, list, next, err)
 		}
-		if _, _, err := m.Threads(t.Context(), "", 1, "zz"); !errors.Is(err, event.ErrBadCursor) {
+		if _, _, err := m.Threads(t.Context(), "", 1, "zz"); !errors.Is(err, reads.ErrBadCursor) {
 			t.Fatal(err)
 		}
 	})
@@ -296,13 +298,13 @@ func TestDeletedDecisionAfterASnapshot(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished), event.DeleteRun{Run: "answers"})
+	m.do(t, batch(t, "asks", inThread("asks"), interruptedEnd("i")), batch(t, "answers", resumingStart("resolved", "i"), finished), command.DeleteRun{Run: "answers"})
 	m.restoreFrom(t, m)
-	v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+	v, err := m.Thread(t.Context(), "t", reads.ThreadQuery{})
 	if err != nil || len(v.Interrupts) != 1 || v.Interrupts[0].ByRunID != "answers" || v.Interrupts[0].Response != nil {
 		t.Errorf("%+v, %v", v.Interrupts, err)
 	}
-	if _, err := m.Thread(t.Context(), "t", event.ThreadQuery{Head: "answers"}); !errors.Is(err, event.ErrRunDeleted) {
+	if _, err := m.Thread(t.Context(), "t", reads.ThreadQuery{Head: "answers"}); !errors.Is(err, event.ErrRunDeleted) {
 		t.Errorf("the deleted run as head: %v", err)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway/admin"
 	"github.com/runlog/runlog/gateway/agents"
 	"github.com/runlog/runlog/gateway/appends"
@@ -31,7 +33,7 @@ type Log interface {
 	// errors raftlog.ErrUnavailable, ErrOverloaded and ErrNoSpace mean that nothing was written. After
 	// raftlog.ErrOutcomeUnknown the command may be written or not. After a nil error nothing keeps a reference
 	// to cmd. After any other error, its byte slices may still be read at any later time.
-	Propose(ctx context.Context, cmd event.Command) (event.Result, error)
+	Propose(ctx context.Context, cmd command.Command) (command.Result, error)
 	// ReadIndex returns once this node's state includes everything committed when it was called.
 	ReadIndex(ctx context.Context) error
 	// WaitApplied returns once this node's state includes the log up to index.
@@ -61,7 +63,7 @@ type Threads interface {
 	threads.Reader
 	// Changes reads the stream of changes from an offset. First and Tail are always set. If from is outside of
 	// them, the page has no changes.
-	Changes(ctx context.Context, from event.Offset, max int) (event.ChangePage, error)
+	Changes(ctx context.Context, from event.Offset, max int) (reads.ChangePage, error)
 	// WatchChanges subscribes to the stream of changes.
 	WatchChanges() Watch
 }

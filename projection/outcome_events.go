@@ -6,6 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
@@ -139,7 +141,7 @@ func runEndOf(f *agui.Event, openCalls func() []Call) runEnd[string] {
 // endOfRun is [runEndOf] for the calls of a tool history. It also knows a run that no host has got. A transcript does not,
 // because the prompt of a run must be the same for its hosts before and after an upgrade.
 func (t *toolsFold) endOfRun(f *agui.Event, at event.Offset) runEnd[string] {
-	if at == 1 && f.Type == event.TypeRunError && textOf(f.Raw, "code") == event.CodeHostLost && textOf(f.Raw, "message") == event.UnhostedMessage {
+	if at == 1 && f.Type == event.TypeRunError && textOf(f.Raw, "code") == event.CodeHostLost && textOf(f.Raw, "message") == grammar.UnhostedMessage {
 		return runEnd[string]{kind: endUnhosted}
 	}
 	return runEndOf(f, t.openCalls)
@@ -168,7 +170,7 @@ func raisedInterrupts(list []byte, openCalls func() []Call) (all []raisedInterru
 // asks something while it runs.
 func roleOfNamedCall(interrupt []byte) subjectRole {
 	switch reason := textOf(interrupt, "reason"); {
-	case event.TermsOf(interrupt).ExpectsApproval, reason == "tool_call", reason == "tool_approval": // of AG-UI, and of the adapters
+	case interrupts.TermsOf(interrupt).ExpectsApproval, reason == "tool_call", reason == "tool_approval": // of AG-UI, and of the adapters
 		return subjectOfApproval
 	case reason == "approval":
 		return subjectOfLabel

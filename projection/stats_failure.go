@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/failedstep"
 	"github.com/runlog/runlog/projection/internal/agui"
@@ -39,7 +40,7 @@ func (t *failureTallier) addStepRecord(raw []byte) {
 	if !bytes.Contains(raw, []byte(`"failure"`)) { // saves parsing nearly all records once more
 		return
 	}
-	if cause := event.CauseOfFailure(raw); cause != nil {
+	if cause := childrun.CauseOfFailure(raw); cause != nil {
 		// In JavaScript, the name of many classes is just "Error".
 		t.failure.Exception = failureText(cmp.Or(jsonbytes.GoString(scan.Field(cause, "className")), jsonbytes.GoString(scan.Field(cause, "name"))))
 		t.failure.ExceptionMessage = failureText(jsonbytes.GoString(scan.Field(cause, "message")))

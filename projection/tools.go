@@ -2,6 +2,7 @@ package projection
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/internal/agui"
 	"github.com/runlog/runlog/projection/internal/chat"
@@ -316,7 +317,7 @@ type stamp struct {
 }
 
 func stampOf(f *agui.Event) stamp {
-	at, ok := event.ParseTimestamp(f.Get(agui.FieldTimestamp))
+	at, ok := imports.ParseTimestamp(f.Get(agui.FieldTimestamp))
 	return stamp{at, ok}
 }
 

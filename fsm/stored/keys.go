@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
 )
 
 // The first byte of every key in Badger says its kind. Persisted: the values must stay stable.
@@ -125,7 +127,7 @@ func StreamNameKey(name event.StreamName) []byte {
 }
 
 // SubscriptionKey is the key of a subscription.
-func SubscriptionKey(id event.SubscriptionID) []byte {
+func SubscriptionKey(id command.SubscriptionID) []byte {
 	return append([]byte{KeySubscription}, id...)
 }
 
@@ -153,7 +155,7 @@ func spanKey(s StreamID, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(LogKey(KeySpan, s), seq)
 }
 
-func hashKey(kind byte, s StreamID, h event.IDHash) []byte {
+func hashKey(kind byte, s StreamID, h grammar.IDHash) []byte {
 	return append(LogKey(kind, s), h[:]...)
 }
 

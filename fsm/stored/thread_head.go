@@ -34,7 +34,7 @@ type ThreadHead struct {
 	// let Apply find out whether that check is outdated: see [event.Review]. Approvals counts the decisions that have let a tool
 	// run, and CallLists the events that list whole calls, such as a snapshot. They only grow while the thread has interrupts.
 	Approvals uint64
-	CallLists uint64 // see [event.ListsCalls]
+	CallLists uint64 // see [interrupts.ListsCalls]
 
 	// Dependent is the ordinal of the newest run that needs an earlier one, or 0: see [Head.Needs].
 	Dependent event.Ordinal
@@ -42,10 +42,10 @@ type ThreadHead struct {
 
 const (
 	threadVersion           = 1
-	threadVersionMetadata   = 2 // only clusters of event.LevelRetries have it
-	threadVersionForgetting = 3 // only clusters of event.LevelChanges have it
-	threadVersionReviews    = 4 // only clusters of event.LevelConversations have it
-	threadVersionNeeds      = 5 // only clusters of event.LevelSafeDefaults have it
+	threadVersionMetadata   = 2 // only clusters of command.LevelRetries have it
+	threadVersionForgetting = 3 // only clusters of command.LevelChanges have it
+	threadVersionReviews    = 4 // only clusters of command.LevelConversations have it
+	threadVersionNeeds      = 5 // only clusters of command.LevelSafeDefaults have it
 )
 
 // version returns the oldest version that has all fields in use.

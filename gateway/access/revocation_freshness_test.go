@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -56,8 +58,8 @@ func TestKeysRevokedWhileTheNodeWasStopped(t *testing.T) {
 		"without a leader": {catchUp: response.ErrUnavailable, write: response.ErrUnavailable},
 		"led meanwhile":    {write: errInvalid},
 	} {
-		key := event.NewAccessKey()
-		keys := keyList{key.ID: {ID: key.ID, Halves: []event.KeyHalf{{Public: key.Public()}}, Grants: []event.Grant{{May: []event.Verb{event.MayDelete}, Prefix: &prefix}}}}
+		key := accesskey.New()
+		keys := keyList{key.ID: {ID: key.ID, Halves: []command.KeyHalf{{Public: key.Public()}}, Grants: []event.Grant{{May: []event.Verb{event.MayDelete}, Prefix: &prefix}}}}
 		k := New(Config{Roots: noRoots{}})
 		leader := make(chan struct{})
 		elected := sync.OnceFunc(func() { close(leader) })
@@ -75,7 +77,7 @@ func TestKeysRevokedWhileTheNodeWasStopped(t *testing.T) {
 		err := k.Serve(gc, "test", Anybody, func(c *gin.Context) error {
 			began = true
 			elected()
-			_, err := Of(c.Request.Context()).Command(c.Request.Context(), event.DeleteRun{Run: "acme:r"})
+			_, err := Of(c.Request.Context()).Command(c.Request.Context(), command.DeleteRun{Run: "acme:r"})
 			return err
 		})
 		if began != (c.read == nil) || !errors.Is(err, c.write) {

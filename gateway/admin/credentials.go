@@ -8,6 +8,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -154,8 +156,8 @@ func (api *API) createKey(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	secret, who := event.NewAccessKey(), access.Of(c.Request.Context())
-	cmd := &event.CreateKey{ID: secret.ID, Public: secret.Public(), Name: o.Text("name", event.MaxKeyName), Grants: grantsOf(o)}
+	secret, who := accesskey.New(), access.Of(c.Request.Context())
+	cmd := &command.CreateKey{ID: secret.ID, Public: secret.Public(), Name: o.Text("name", command.MaxKeyName), Grants: grantsOf(o)}
 	if ms := o.Number("expiresInMs", 1, event.MaxRetainMs); ms != nil {
 		at := event.Time(time.Now().UnixMilli() + *ms)
 		cmd.ExpiresAt = &at
@@ -175,7 +177,7 @@ func (api *API) createKey(c *gin.Context) error {
 }
 
 // write proposes a change to the keys, and waits until this node has it.
-func (api *API) write(c *gin.Context, cmd event.Command) error {
+func (api *API) write(c *gin.Context, cmd command.Command) error {
 	res, err := api.Log.Write(c, cmd)
 	if err != nil {
 		return err
@@ -217,9 +219,9 @@ func (api *API) rotateKey(c *gin.Context) error {
 	if o.Err != nil {
 		return o.Err
 	}
-	secret := event.NewAccessKey()
+	secret := accesskey.New()
 	secret.ID = id
-	cmd := event.RotateKey{ID: id, Public: secret.Public()}
+	cmd := command.RotateKey{ID: id, Public: secret.Public()}
 	if grace > 0 {
 		cmd.OldUntil = event.Time(time.Now().UnixMilli() + grace)
 	}
@@ -236,7 +238,7 @@ func (api *API) revokeKey(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := api.write(c, event.RevokeKey{ID: id}); err != nil {
+	if err := api.write(c, command.RevokeKey{ID: id}); err != nil {
 		return err
 	}
 	c.Writer.WriteHeader(http.StatusNoContent)

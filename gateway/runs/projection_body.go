@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/imports"
 	"github.com/runlog/runlog/gateway/internal/hosthistory"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
@@ -48,7 +49,7 @@ func (api *API) projectionBody(ctx context.Context, read projectionRead) ([]byte
 	}
 	defer release()
 	// With ?summarized, the newest summary replaces the messages that it covers. The rules for that have changed with
-	// event.LevelConversations, and a run that began earlier keeps the old ones.
+	// command.LevelConversations, and a run that began earlier keeps the old ones.
 	hasNewRules := api.Reader.Roster().HadConversations(read.run.StartedAt)
 	conversation := part.summary.Of(branch, hasNewRules)
 	// If the conversation is still too long, the response has no messages, and next says what the host must summarize first.
@@ -103,7 +104,7 @@ func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, 
 }
 
 func isImported(run *event.Run) bool {
-	_, imported := event.ImportOf(run.Metadata)
+	_, imported := imports.SourceOf(run.Metadata)
 	return imported
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
@@ -19,8 +20,8 @@ import (
 // Such a command changes nothing, so the comparison can follow it, and need not be a rule of Apply. It reads the stored input.
 // So a first creation pays nothing for it, and it also holds for the runs of older releases.
 
-// checkRepeated returns a [event.KeyConflict] if cmd has another input or names another agent than the run of res.
-func (api *API) checkRepeated(ctx context.Context, cmd *event.CreateRun, res event.Result) error {
+// checkRepeated returns an [event.KeyConflict] if cmd has another input or names another agent than the run of res.
+func (api *API) checkRepeated(ctx context.Context, cmd *command.CreateRun, res command.Result) error {
 	if cmd.Started == nil {
 		return nil
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
@@ -27,7 +29,7 @@ import (
 type callRequest struct {
 	key     string
 	start   runs.Start
-	child   event.CreateRun
+	child   command.CreateRun
 	refused error // why there is no child
 }
 
@@ -84,8 +86,8 @@ func parseCalls(ctx context.Context, o *request.Object, caller *event.Run) ([]ca
 		return nil, err
 	}
 	list := gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of calls")).Array()
-	if len(list) == 0 || len(list) > event.MaxCallsAtOnce {
-		o.Fail("calls", "must have 1 to "+strconv.Itoa(event.MaxCallsAtOnce)+" calls")
+	if len(list) == 0 || len(list) > childrun.MaxCallsAtOnce {
+		o.Fail("calls", "must have 1 to "+strconv.Itoa(childrun.MaxCallsAtOnce)+" calls")
 	}
 	var calls []callRequest
 	for i := 0; i < len(list) && o.Err == nil; i++ {
@@ -115,7 +117,7 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 	if c.child.Metadata != nil && c.isDeferred() {
 		c.removeMetadata(o)
 	}
-	c.setThread(event.CallOf(c.key).Thread(caller.ThreadID))
+	c.setThread(childrun.CallOf(c.key).Thread(caller.ThreadID))
 	o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"})
 	if o.Err != nil {
 		c.refused = o.Err
@@ -126,11 +128,11 @@ func parseCall(o *request.Object, caller *event.Run) callRequest {
 func (c *callRequest) isDeferred() bool { return c.child.DeferOn != 0 }
 
 // removeMetadata is for a deferred child, which cannot have metadata: a retry of its caller copies the child without it. The one
-// allowed field is [event.UnsetKey], in which the client package lists the fields of a typed input that were not set. It moves
+// allowed field is [childrun.UnsetKey], in which the client package lists the fields of a typed input that were not set. It moves
 // into the child's RUN_STARTED, which the copy keeps. Other metadata makes the call invalid.
 func (c *callRequest) removeMetadata(o *request.Object) {
 	given := gjson.ParseBytes(c.child.Metadata).Map()
-	if unset, ok := given[event.UnsetKey]; ok && len(given) == 1 {
+	if unset, ok := given[childrun.UnsetKey]; ok && len(given) == 1 {
 		c.start.Unset, c.child.Metadata = []byte(unset.Raw), nil
 	} else {
 		o.Fail("metadata", "cannot be used with defer, because a retry copies a deferred child without it; use input")
@@ -138,13 +140,13 @@ func (c *callRequest) removeMetadata(o *request.Object) {
 }
 
 // childOf returns what all children of a run have in common. With CallerEpoch, Apply refuses a host that has lost the caller.
-func childOf(caller *event.Run) event.CreateRun {
-	return event.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
+func childOf(caller *event.Run) command.CreateRun {
+	return command.CreateRun{Grammar: event.GrammarStrict, Caller: caller.RunID, CallerEpoch: caller.Epoch, RetainMs: caller.RetainMs}
 }
 
 // setThread gives the child its thread, and all that follows from it: its id, its key and its RUN_STARTED.
 func (c *callRequest) setThread(thread event.ThreadID) {
-	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, event.HashKey("call", string(thread))
+	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, command.HashKey("call", string(thread))
 	if len(thread) <= event.MaxIDBytes {
 		if c.child.Started, c.refused = c.start.Event(&c.child); c.refused == nil {
 			c.child.Started.FlagLostCalls(nil)
@@ -152,5 +154,5 @@ func (c *callRequest) setThread(thread event.ThreadID) {
 		return
 	}
 	c.refused = fmt.Errorf("calls are nested too deeply, or the id of the first thread is too long: each call adds %d bytes to that id, and %d are allowed",
-		len(thread)-len(event.CallerThread(thread)), event.MaxIDBytes)
+		len(thread)-len(childrun.CallerThread(thread)), event.MaxIDBytes)
 }

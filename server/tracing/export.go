@@ -11,6 +11,8 @@ import (
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/projection/runtrace"
 )
@@ -22,12 +24,12 @@ import (
 // State is the part of a node's own state from which runs are exported. fsm.Machine implements it.
 type State interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
-	Changes(ctx context.Context, from event.Offset, most int) (event.ChangePage, error)
+	Changes(ctx context.Context, from event.Offset, most int) (reads.ChangePage, error)
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error)
 	// Asker returns the run that has raised the interrupt, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
-	Clock() event.Clock
+	Clock() command.Clock
 }
 
 // Runs says how a node exports the runs that end. All fields except Texts are required.

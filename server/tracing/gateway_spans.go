@@ -10,6 +10,8 @@ import (
 	api "go.opentelemetry.io/otel/trace"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 )
@@ -35,7 +37,7 @@ type tracedLog struct {
 }
 
 // Propose implements gateway.Log.
-func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+func (l tracedLog) Propose(ctx context.Context, cmd command.Command) (command.Result, error) {
 	if !api.SpanFromContext(ctx).IsRecording() {
 		return l.Log.Propose(ctx, cmd)
 	}
@@ -48,7 +50,7 @@ func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result
 	case result.Refusal != nil:
 		span.SetStatus(codes.Error, "refused: "+result.Refusal.Error())
 	default:
-		if a, ok := cmd.(*event.Append); ok && result.Appended.Tail > result.Appended.FirstOffset {
+		if a, ok := cmd.(*command.Append); ok && result.Appended.Tail > result.Appended.FirstOffset {
 			span.SetAttributes(attribute.String("runlog.run", string(a.Run)),
 				attribute.Int64("runlog.offset", int64(result.Appended.FirstOffset)), attribute.Int64("runlog.tail", int64(result.Appended.Tail)))
 			l.t.wrote(ctx, a.Run, result.Appended)
@@ -59,7 +61,7 @@ func (l tracedLog) Propose(ctx context.Context, cmd event.Command) (event.Result
 
 // wrote tells this node and the others that a traced request wrote events. Each node then adds its reads of these events to the
 // trace.
-func (t *Tracer) wrote(ctx context.Context, run event.RunID, a event.Appended) {
+func (t *Tracer) wrote(ctx context.Context, run event.RunID, a command.Appended) {
 	carrier := propagation.MapCarrier{}
 	header.Inject(ctx, carrier) // writes the span of ctx as a traceparent header
 	w := raftlog.Traced{Run: string(run), From: uint64(a.FirstOffset), To: uint64(a.Tail), Parent: carrier.Get("traceparent")}
@@ -93,7 +95,7 @@ type tracedThreads struct {
 type threadSource = gateway.Threads
 
 // ThreadRecords implements gateway.Threads.
-func (r tracedThreads) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
+func (r tracedThreads) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (reads.ThreadRecordPage, error) {
 	began := time.Now()
 	page, err := r.threadSource.ThreadRecords(ctx, id, after, maxRecords, maxBytes)
 	if err == nil {

@@ -4,6 +4,8 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,8 +13,21 @@ import (
 
 const rulesFolder = "fsm/internal/rules"
 
+// pureFolders are the parts of event and projection that the rules and their state use.
+var pureFolders = []string{
+	"event/childrun", "event/command", "event/encoding", "event/grammar", "event/interrupts", "event/reads", "event/retries", "event/scan", "event/slots",
+	"projection", "projection/internal/agui", "projection/internal/chat", "projection/internal/jsonbytes", "projection/internal/jsonpatch",
+}
+
+// calendarFile may import time, because it parses dates. It may use only calendarNames, which read no clock and no zone.
+const calendarFile = "event/interrupts/terms.go"
+
+var calendarNames = []string{"Date", "DateOnly", "Month", "Parse", "UTC"}
+
 // impurePackages give other results on another node. So do the packages below them.
-var impurePackages = []string{"time", "os", "math/rand", "crypto/rand", "hash/maphash", "net", "runtime", "syscall", module + "internal/sleep"}
+var impurePackages = []string{
+	"time", "os", "math/rand", "crypto/rand", "hash/maphash", "net", "runtime", "syscall", module + "internal/sleep", module + "event/accesskey",
+}
 
 // impureMethods are those of the state that read this node's clock or the archive.
 var impureMethods = []string{"Clock", "ClockLocked", "ClocksNow", "ReadBlocks"}
@@ -47,13 +62,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// pureFolders are package projection and its internal packages, without the one for tests.
-var pureFolders = []string{
-	"projection", "projection/internal/agui", "projection/internal/chat", "projection/internal/jsonbytes", "projection/internal/jsonpatch",
-}
-
-// TestFoldsArePure: the rules call projection, and every node must compute the same checkpoints.
-func TestFoldsArePure(t *testing.T) {
+// TestCalledPackagesArePure: what Apply calls must give the same result on every node, too.
+func TestCalledPackagesArePure(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	eachFile(t, func(folder, path string) error {
@@ -77,12 +87,16 @@ func TestFoldsArePure(t *testing.T) {
 
 func checkPure(t *testing.T, path string, f *ast.File) {
 	t.Helper()
+	calendar := strings.HasSuffix(filepath.ToSlash(path), calendarFile)
 	for _, pkg := range impurePackages {
-		if imports(f, pkg) {
+		if imports(f, pkg) && (pkg != "time" || !calendar) {
 			t.Errorf("%s imports %s: put the value into the command", path, pkg)
 		}
 	}
 	for n := range ast.Preorder(f) {
+		if name, ok := n.(*ast.SelectorExpr); ok && calendar && types.ExprString(name.X) == "time" && !slices.Contains(calendarNames, name.Sel.Name) {
+			t.Errorf("%s uses time.%s, and may only compute dates", path, name.Sel.Name)
+		}
 		if call, ok := n.(*ast.CallExpr); ok {
 			if method, ok := call.Fun.(*ast.SelectorExpr); ok && slices.Contains(impureMethods, method.Sel.Name) {
 				t.Errorf("%s calls %s, whose result differs between nodes", path, method.Sel.Name)

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -123,7 +125,7 @@ func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) er
 }
 
 // choose selects the smallest list that contains all runs that the query can match.
-func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.RunQuery) {
+func (l *lister) choose(open *stored.OpenRuns, agents *command.Agents, q *event.RunQuery) {
 	switch {
 	case l.listed: // the candidates are known already
 	case q.ThreadID != "":
@@ -177,7 +179,7 @@ func (l *lister) listChildren(s *state.State, caller event.RunID) error {
 	// The id of a child's thread begins with that of the caller's thread and a slash. The scan also finds grandchildren.
 	err = badgerdb.Scan(l.Txn, append([]byte{stored.KeyName}, thread+"/"...), func(key, _ []byte) error {
 		child := event.ThreadID(key[1:]) // the first run of a child's thread has the thread's id
-		if event.CallerThread(child) != thread {
+		if childrun.CallerThread(child) != thread {
 			return nil
 		}
 		fp := stored.FingerprintOf(child)

@@ -2,6 +2,8 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -13,7 +15,7 @@ import (
 // a step of an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
 
 // checkCall checks that the caller may create another child. It returns the caller, or nil if the new run is not a child.
-func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
+func checkCall(tx *transaction, c *command.CreateRun) (*stored.Run, event.Refusal, error) {
 	if c.Caller == "" {
 		return nil, nil, nil
 	}
@@ -21,8 +23,8 @@ func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal,
 	if refusal != nil || err != nil {
 		return caller, refusal, err
 	}
-	if tx.state.OpenRuns.CountCalled(c.Caller) >= event.MaxOpenCalls {
-		return caller, &event.TooLarge{What: "open calls of one run", Limit: event.MaxOpenCalls}, nil
+	if tx.state.OpenRuns.CountCalled(c.Caller) >= childrun.MaxOpenCalls {
+		return caller, &event.TooLarge{What: "open calls of one run", Limit: childrun.MaxOpenCalls}, nil
 	}
 	// checkDefer limits the number and the size of the caller's deferred children.
 	return caller, checkDefer(tx, c), nil
@@ -35,13 +37,13 @@ func recordCall(tx *transaction, caller, child *stored.Run) error {
 	}
 	caller = writableRun(tx, caller)
 	// Claims get the caller only after its newest child: see [stored.Head.ClaimOrder].
-	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
+	caller.ChangeDispatch(func(d *command.Dispatch) { d.NewestChild = child.SID.Order() })
 	runChanged(tx, caller)
 	tx.reportLease(caller, withoutRenewal) // tells the leader's loop that orders the claims
 	// Note the call for [reconcileCalls].
 	callChanged(tx, child.Thread)
 	// The child of a cancelled caller is cancelled, too. From LevelEndings on, reconcileCalls does that at the end of the command.
-	if caller.CancelRequested && tx.level < event.LevelEndings {
+	if caller.CancelRequested && tx.level < command.LevelEndings {
 		_, err := requestCancel(tx, child, caller.CancelWithinMs)
 		return err
 	}
@@ -67,9 +69,9 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	if r.Caller() == "" && decidingRun != nil { // the end of that run wakes the callers, not that of r
 		return nil
 	}
-	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) (remainingWait event.Await) {
+	return wakeInThread(tx, childrun.CallerThread(r.Thread), func(o *stored.OpenRun) (remainingWait command.Await) {
 		if o.Await().Calls {
-			return event.Await{}
+			return command.Await{}
 		}
 		return o.Await()
 	})
@@ -85,5 +87,5 @@ func canEndCall(tx *transaction, r *stored.Run) bool {
 	}
 	// r is no child. But any run in a child's thread can have replaced the child's interrupt, and that can end the call. Clusters
 	// below LevelChanges ignore this.
-	return tx.level >= event.LevelChanges && event.IsCallThread(r.Thread)
+	return tx.level >= command.LevelChanges && childrun.IsCallThread(r.Thread)
 }

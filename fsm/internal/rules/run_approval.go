@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/grammar"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -24,7 +27,7 @@ import (
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 
 // checkApprovals refuses events that would let an approval count for another call or interrupt than the person saw. They have
-// passed checkDecisions already. Below [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt
+// passed checkDecisions already. Below [command.LevelConversations], it refuses nothing: no event has a review, and no interrupt
 // has a call or an approval.
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
@@ -36,7 +39,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 	}
 	// Only an event that writes or lists tool calls, or raises or resumes an interrupt, can affect another run's approval.
 	for n := range events {
-		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
+		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || interrupts.ListsMessages(e) {
 			return checkApprovalsBehind(tx, r, events)
 		}
 	}
@@ -59,7 +62,7 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 	if err != nil {
 		return nil, err
 	}
-	decisions := event.DecisionsOf(started.Raw)
+	decisions := interrupts.DecisionsOf(started.Raw)
 	for _, resume := range dialogue.Decisions {
 		i := all[stored.FingerprintOf(resume.InterruptID)]
 		// A cancellation or a plain no lets no tool run.
@@ -109,14 +112,14 @@ func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 }
 
 // blocksApproval reports whether an open run has started the call of an interrupt, or has given it a result. A run that has written
-// nothing since the interrupted run began is idle, and does not count from [event.LevelIdleRuns] on. Usually the writer of
+// nothing since the interrupted run began is idle, and does not count from [command.LevelIdleRuns] on. Usually the writer of
 // that run has died, and the interrupted run is a second attempt at the same reply.
 func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (bool, error) {
 	r, err := tx.state.RunOf(run)
 	if err != nil {
 		return false, err
 	}
-	if has, err := hasCall(tx, r, i.Call); !has || tx.level < event.LevelIdleRuns {
+	if has, err := hasCall(tx, r, i.Call); !has || tx.level < command.LevelIdleRuns {
 		return has, err
 	}
 	return hasWrittenSince(tx, r, i.AskedBy)
@@ -130,8 +133,8 @@ func hasCall(tx *transaction, r *stored.Run, call string) (bool, error) {
 		return false, err
 	}
 	// A walk follows a run's events through the grammar. This one gets no new events: it only tells which calls the run has.
-	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
-	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
+	walk := grammar.NewWalk(r.Progress(), grammar.Rules{Used: used.Has})
+	return slices.ContainsFunc(interrupts.SpellingsOfCall(call), walk.HasCall), nil
 }
 
 // hasWrittenSince reports whether the open run r has written an event since the other run began. r must have events. It reads r's last

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -74,19 +76,19 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 	return approved
 }
 
-// writesCall reports whether an event can change a tool call. From [event.LevelIdleRuns] on, an approval counts although an idle
+// writesCall reports whether an event can change a tool call. From [command.LevelIdleRuns] on, an approval counts although an idle
 // older run has started the call. That run could still add arguments, so TOOL_CALL_ARGS counts, too. Below that level, such an
 // approval is refused, so checking the start of a call is enough.
 func writesCall(tx *transaction, e *event.Event) bool {
 	t := e.Header.Type
-	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= event.LevelIdleRuns
+	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= command.LevelIdleRuns
 }
 
 // displaces reports whether an event of r writes the call of the approved interrupt i again, or raises another interrupt with its id.
 func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) (bool, error) {
 	// A call matters only in a run before the approving one. Its id can be spelled with a suffix, such as "c1--2".
 	if writesCall(tx, e) {
-		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
+		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(interrupts.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
 	// Dialogue.Asked has the ids of the interrupts that the event raises.
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Raised, i.ID) {
@@ -98,7 +100,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 		return i.Pinned && !mayRepeatInterrupts(r), nil
 	}
 	// The same interrupt id for another call.
-	if event.CallsOfInterrupts(e.Raw)[i.ID] != i.Call {
+	if interrupts.CallsOfInterrupts(e.Raw)[i.ID] != i.Call {
 		return true, nil
 	}
 	return meansOlderCall(tx, r, i)
@@ -109,7 +111,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 // interrupt first, and it is approved. If the older X, which is r, now raises its own, the approving run could execute X's c1.
 // The two mean the same call only if both repeat the interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
-	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
+	if tx.level < command.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
 		return false, nil
 	}
 	interrupted, err := tx.state.RunOf(i.AskedBy)

@@ -2,6 +2,8 @@ package rules
 
 import (
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -42,9 +44,9 @@ func recordInterrupts(tx *transaction, r *stored.Run, first event.Offset, events
 
 // recordDecisions closes the interrupts that e resumes. e is at offset at of r, and all has the interrupts of its thread t.
 func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
-	var decisions map[string]event.Decision
-	if tx.level >= event.LevelConversations {
-		decisions = event.DecisionsOf(e.Raw)
+	var decisions map[string]interrupts.Decision
+	if tx.level >= command.LevelConversations {
+		decisions = interrupts.DecisionsOf(e.Raw)
 	}
 	for _, resume := range e.Header.Dialogue.Decisions {
 		i := *all[stored.FingerprintOf(resume.InterruptID)]
@@ -74,13 +76,13 @@ func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Of
 func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at event.Offset, t *stored.ThreadChange, all map[stored.Fingerprint]*stored.Interrupt) error {
 	raised := e.Header.Dialogue.Raised
 	var toolCalls map[string]string
-	if tx.level >= event.LevelConversations {
-		toolCalls = event.CallsOfInterrupts(e.Raw)
+	if tx.level >= command.LevelConversations {
+		toolCalls = interrupts.CallsOfInterrupts(e.Raw)
 	}
 	// The terms of an interrupt say until when, by whom and how it can be resumed.
-	var terms map[string]event.Terms
-	if len(raised) > 0 && tx.level >= event.LevelRetries {
-		terms = event.TermsOfInterrupts(e.Raw)
+	var terms map[string]interrupts.Terms
+	if len(raised) > 0 && tx.level >= command.LevelRetries {
+		terms = interrupts.TermsOfInterrupts(e.Raw)
 	}
 	for index, id := range raised {
 		replaced := all[stored.FingerprintOf(id)]
@@ -89,10 +91,10 @@ func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at e
 			return err
 		}
 		i := stored.Interrupt{ID: id, Terms: terms[id], Call: toolCalls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
-		if tx.level < event.LevelLifetimes {
+		if tx.level < command.LevelLifetimes {
 			i.Terms.ExpectsApproval = false // older clusters do not know this term
 		}
-		if replaced != nil && tx.level >= event.LevelConversations {
+		if replaced != nil && tx.level >= command.LevelConversations {
 			carryOver(&i, replaced) // keeps the approval of the older interrupt
 		}
 		setInterrupt(tx, t, r.Thread, all, i)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/event/reads"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 )
 
@@ -18,12 +20,12 @@ func TestScansLeaveTheCachesOfLiveRuns(t *testing.T) {
 	const withWord = `{"type":"RUN_STARTED","input":{"messages":[{"id":"q","role":"user","content":"word"}]}}`
 	for i := range 5 {
 		id := event.RunID(fmt.Sprint("r", i))
-		m.Must(t, event.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, withWord, machinetest.Finished))
+		m.Must(t, command.CreateRun{Run: id, Thread: "t"}, machinetest.Append(t, id, withWord, machinetest.Finished))
 	}
 	m.FlushNow(t)
 	m.State.Cache.Runs().Purge()
 	m.State.Cache.Names().Purge()
-	allRuns := event.Readable{Prefixes: []string{""}}
+	allRuns := reads.Readable{Prefixes: []string{""}}
 	if page, err := m.Search(t.Context(), event.SearchQuery{Words: "word"}, allRuns); err != nil || len(page.Hits) == 0 {
 		t.Fatal(page.Hits, err)
 	}

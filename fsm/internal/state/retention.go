@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -28,7 +30,7 @@ func (s *State) RetentionExpired(r *stored.Run, now event.Time, newer uint64, in
 	}
 	n := retentionCheck{state: s, interrupts: interrupts, now: now, timeOfDay: now - event.Time(meta.AheadMs)}
 	stays := n.stays
-	if s.Roster.Load().Level < event.LevelEndings {
+	if s.Roster.Load().Level < command.LevelEndings {
 		stays = n.stayedBeforeEndings
 	}
 	needed, err := stays(r, old)
@@ -71,7 +73,7 @@ func ThreadsOf(r *stored.Run) []event.ThreadID {
 	if r.Caller() == "" {
 		return []event.ThreadID{r.Thread}
 	}
-	return []event.ThreadID{r.Thread, event.CallerThread(r.Thread)}
+	return []event.ThreadID{r.Thread, childrun.CallerThread(r.Thread)}
 }
 
 // stays reports whether a run must not be purged, although its time or the number of runs would allow it. old says that its
@@ -93,10 +95,10 @@ func (n retentionCheck) stays(r *stored.Run, old bool) (bool, error) {
 	return n.neededByCaller(r)
 }
 
-// stayedBeforeEndings is the older rule of stays, for a cluster below [event.LevelEndings]. It keeps a child while its
+// stayedBeforeEndings is the older rule of stays, for a cluster below [command.LevelEndings]. It keeps a child while its
 // caller's thread has an open run, and a run with a pending interrupt until it is old.
 func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, error) {
-	if r.Caller() != "" && len(n.state.OpenRuns.InThread(event.CallerThread(r.Thread))) > 0 {
+	if r.Caller() != "" && len(n.state.OpenRuns.InThread(childrun.CallerThread(r.Thread))) > 0 {
 		return true, nil
 	}
 	if old {
@@ -107,7 +109,7 @@ func (n retentionCheck) stayedBeforeEndings(r *stored.Run, old bool) (bool, erro
 
 // neededByWork reports whether r is the first run of a work that is not finished. Only that run has the original input.
 func (n retentionCheck) neededByWork(r *stored.Run) (bool, error) {
-	if n.state.Roster.Load().Level < event.LevelChanges { // older clusters do not have this rule
+	if n.state.Roster.Load().Level < command.LevelChanges { // older clusters do not have this rule
 		return false, nil
 	}
 	canBeContinued := r.Status == event.StatusWaiting || r.Failed() // by a resume, or by a retry
@@ -131,7 +133,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	}
 	// An unfinished run in the caller's thread can still need the child's result, if its work began before the child. The
 	// runs are compared by their order of creation, because the caller itself can be purged.
-	unfinished, err := n.unfinished(event.CallerThread(r.Thread))
+	unfinished, err := n.unfinished(childrun.CallerThread(r.Thread))
 	for _, u := range unfinished {
 		if before, err := BeganBefore(n.state, u.Work(), r.SID); before || err != nil {
 			return true, err
@@ -142,7 +144,7 @@ func (n retentionCheck) neededByCaller(r *stored.Run) (bool, error) {
 	for err == nil && caller != nil && caller.Failed() {
 		var after AfterFailure
 		// Without a function that finds idle runs (nil), each later turn counts.
-		if after, err = FindAfterFailure(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
+		if after, err = FindAfterFailure(n.state, caller, command.LevelEndings, nil); after.Retry == nil {
 			return !after.MovedOn, err
 		}
 		caller = after.Retry

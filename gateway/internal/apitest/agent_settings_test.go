@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
 )
 
 // setAgent changes the settings of an agent, whose name is percent-encoded.
@@ -16,7 +18,7 @@ func (h *harness) setAgent(name, settings string) httpResponse {
 // raceExpiry applies a verdict that the leader has made before a setting changed.
 func (h *harness) raceExpiry(id event.RunID) {
 	run := h.node.run(id)
-	h.node.apply(event.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
+	h.node.apply(command.ExpireRun{Run: id, Epoch: run.Epoch, Tail: run.Tail, MaxBytes: 1 << 20})
 }
 
 func TestSettingsOfAgents(t *testing.T) {
@@ -142,10 +144,10 @@ func TestWrongFieldsOfJobs(t *testing.T) {
 
 func TestPriorityNeedsThePermissionOfALimit(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	const thread, high = `"thread":"a:t"`, `{"threadId":"a:t","priority":"high"}`
-	as := func(key event.AccessKey, grant string) []string { return bearer(ticketOf(t, key, "["+grant+"]")) }
+	as := func(key accesskey.Key, grant string) []string { return bearer(ticketOf(t, key, "["+grant+"]")) }
 	page := as(root, pageGrant(thread, ""))
 	h.problem(403, "forbidden", "POST", "/v1/runs", high, page...)
 	h.must(201, "POST", "/v1/runs", `{"threadId":"a:t","keepWaiting":true}`, page...)

@@ -10,13 +10,15 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/lease"
 )
 
 // Take stands for a leader that was just elected. It never waits.
-func (n *testNode) Take(_ context.Context, c event.Claim, _ time.Duration) (raftlog.Picked, error) {
+func (n *testNode) Take(_ context.Context, c command.Claim, _ time.Duration) (raftlog.Picked, error) {
 	l := lease.New()
 	views, _ := n.Leases()
 	l.Restart(views)
@@ -71,7 +73,7 @@ const (
 // A node that stops ends the claims that wait. Their hosts are still there, and must get a response that they repeat.
 func TestStoppedClaimGetsAProblem(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	h.node.err = fmt.Errorf("%w: %w", raftlog.ErrUnavailable, context.Canceled)
 	h.problem(503, "unavailable", "POST", "/v1/claims", `{"holder":"h"}`, "Authorization", "Bearer "+root.Text())
@@ -252,7 +254,7 @@ func TestWrongFieldsOfWaitingRuns(t *testing.T) {
 
 func TestClaimsStayWithinTheirGrants(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	as := func(grants string) []string { return []string{"Authorization", "Bearer " + ticketOf(t, root, grants)} }
 	for _, run := range [][2]string{{"a:1", "a:t"}, {"b:1", "b:t"}, {"b:2", "b:u"}, {"b:3", "b:eu/t"}, {"b:eu/4", "b:eu/t"}} {

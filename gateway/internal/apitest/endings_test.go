@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/childrun"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -31,7 +33,7 @@ func (n *testNode) elapse(d time.Duration) {
 		n.t.Fatal(err)
 	}
 	n.skip(d)
-	n.commit(event.LeaderStart{Term: 1})
+	n.commit(command.LeaderStart{Term: 1})
 	due, unreadable := n.Overdue(100)
 	if len(unreadable) > 0 {
 		n.t.Fatal(unreadable)
@@ -54,7 +56,7 @@ func (h *harness) claimOne(agent string) string {
 		agent = fmt.Sprintf(`,"agent":%q`, agent)
 	}
 	got := h.claim(agent)
-	runs := decodeResponse[event.ClaimResult](h.t, got).Runs
+	runs := decodeResponse[command.ClaimResult](h.t, got).Runs
 	if len(runs) != 1 {
 		h.t.Fatalf("the claim has got %s", got)
 	}
@@ -73,7 +75,7 @@ func (h *harness) interruptIs(thread event.ThreadID, status string) {
 	h.has(h.get("/v1/threads/"+url.PathEscape(string(thread))), "interrupts.#.status", `["`+status+`"]`)
 }
 
-var threadOfX = event.CallOf("x").Thread("t")
+var threadOfX = childrun.CallOf("x").Thread("t")
 
 func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 	t.Parallel()
@@ -84,7 +86,7 @@ func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 	h.host(200, 1, "a/calls", `{"calls":[{"key":"x","agent":"n"}]}`)
 	h.host(204, 1, "a/wait", `{"calls":["x"]}`)
 	h.node.elapse(59 * time.Minute)
-	if r := h.node.apply(event.TimeOut{Run: "a"}); r.Refusal == nil {
+	if r := h.node.apply(command.TimeOut{Run: "a"}); r.Refusal == nil {
 		t.Error("an early verdict was applied")
 	}
 	h.node.elapse(time.Minute)
@@ -103,7 +105,7 @@ func TestRunTimesOutAfterItsFirstHostHasGotIt(t *testing.T) {
 
 func TestTimedOutRunFailsWhateverItsHostDoes(t *testing.T) {
 	t.Parallel()
-	enforce := func(h *harness) { h.node.commit(event.EnforceCancel{Run: "a", Epoch: 1, MaxBytes: 1 << 20}) }
+	enforce := func(h *harness) { h.node.commit(command.EnforceCancel{Run: "a", Epoch: 1, MaxBytes: 1 << 20}) }
 	writes := func(terminal string) func(*harness) {
 		return func(h *harness) { h.problem(409, "run_ended", "POST", "/v1/runs/a/events", terminal, "Run-Epoch", "1") }
 	}
@@ -144,12 +146,12 @@ func TestTimeoutOfAWriterWithoutAClaim(t *testing.T) {
 
 func TestCancelReachesAnInterruptFromBeforeTheUpgrade(t *testing.T) {
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelRetries))
+	h := serve(t, newNode(t, command.LevelRetries))
 	h.enqueue("a", "t", "")
 	h.claimOne("")
 	h.host(200, 1, "a/calls", callX)
 	h.end(h.claimOne(""), raisesInterrupt)
-	h.node.commit(event.RaiseLevel{Level: event.LevelEndings})
+	h.node.commit(command.RaiseLevel{Level: command.LevelEndings})
 	h.must(202, "POST", "/v1/runs/a/cancel", "")
 	h.interruptIs(threadOfX, "cancelled")
 }
@@ -223,7 +225,7 @@ func TestExpiredInterruptEndsItsCall(t *testing.T) {
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.code", `"question_expired"`, "calls.0.cause.code", `"question_expired"`)
 	h.has(h.get("/v1/threads/"+child), "interrupts.#.status", `["cancelled","expired"]`)
 	h.problem(409, "interrupt_not_pending", "POST", "/v1/runs",
-		`{"threadId":"`+string(event.CallOf("x").Thread("t"))+`","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`)
+		`{"threadId":"`+string(childrun.CallOf("x").Thread("t"))+`","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`)
 }
 
 func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
@@ -232,7 +234,7 @@ func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
 	const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
 	h.end(child, asks)
 	for _, answer := range [][2]string{{"failed", agentFailed}, {"again", asks}} {
-		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(event.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(childrun.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
 		h.must(200, "POST", "/v1/runs/"+answer[0]+"/events", answer[1])
 	}
 	h.claimOne("")
@@ -255,7 +257,7 @@ func TestRetryAfterATimeoutNeedsForceIfAChildCleansUp(t *testing.T) {
 	h.node.elapse(time.Minute)
 	refused := func() {
 		t.Helper()
-		h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(event.CallOf(key).Thread("t"))+`"`)
+		h.has(h.problem(409, "not_retryable", "POST", "/v1/runs/a/retry", ""), "reason", `"cleaned_up"`, "childRunId", `"`+string(childrun.CallOf(key).Thread("t"))+`"`)
 	}
 	refused() // the child has not stopped yet
 	h.problem(409, "run_ended", "POST", "/v1/runs/"+child+"/events", cancelled, "Run-Epoch", "1")
@@ -346,7 +348,7 @@ func TestCancelReachesBelowEndedChildren(t *testing.T) {
 		h.node.elapse(0)
 		h.must(202, "POST", "/v1/runs/a/cancel", "")
 		h.shows(childOf(threadOfX, "open"), "status", `"cancelled"`)
-		h.interruptIs(event.CallOf("asks").Thread(threadOfX), "cancelled")
+		h.interruptIs(childrun.CallOf("asks").Thread(threadOfX), "cancelled")
 		if !deleted {
 			h.shows(h.retry(childOf(threadOfX, "fails")), "status", `"cancelled"`)
 		}
@@ -422,7 +424,7 @@ func TestCancelSparesTheCleanupOfAChild(t *testing.T) {
 	refund := h.claimOne("refund")
 	h.has(h.host(200, 1, refund+"/calls", callX), "calls.0.ended", "false")
 	h.end(refund, raisesInterrupt)
-	h.resumeInterrupt(201, "answer", event.CallOf("refund").Thread(threadOfX))
+	h.resumeInterrupt(201, "answer", childrun.CallOf("refund").Thread(threadOfX))
 	h.has(h.claim(`,"agent":"refund"`), "runs.#.callerStatus", `["cancelled"]`)
 }
 

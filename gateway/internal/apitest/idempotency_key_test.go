@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/runs"
 )
@@ -42,7 +44,7 @@ func TestKeysOfAnOpenNodeBelongToTheTenant(t *testing.T) {
 
 func TestKeysOfAFrontendBelongToItsThread(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	h := start(t, secured(root))
 	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
 	ids := map[string]bool{}
@@ -59,7 +61,7 @@ func TestKeysOfAFrontendBelongToItsThread(t *testing.T) {
 // A run from before level 10 has an id that follows from its key without a scope.
 func TestRepeatedRequestFindsARunWithAnUnscopedID(t *testing.T) {
 	t.Parallel()
-	root := event.NewAccessKey()
+	root := accesskey.New()
 	page := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
 	for name, c := range map[string]struct {
 		config []func(*gateway.Config)
@@ -83,8 +85,8 @@ func TestRepeatedRequestFindsARunWithAnUnscopedID(t *testing.T) {
 			const inThread = `,"threadId":"acme:1"`
 			first, alone := unscoped(c.prefix, "k", inThread), unscoped(c.prefixAlone, "alone", "")
 			deleted := event.RunID(unscoped(c.prefix, "deleted", inThread))
-			h.node.commit(event.CancelRun{Run: deleted})
-			h.node.commit(event.DeleteRun{Run: deleted})
+			h.node.commit(command.CancelRun{Run: deleted})
+			h.node.commit(command.DeleteRun{Run: deleted})
 
 			if h.keyed("k", "acme:1", c.as...) != first || h.keyed("alone", "", c.as...) != alone {
 				t.Error("a repetition has made a second run")
