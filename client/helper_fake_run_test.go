@@ -18,19 +18,19 @@ import (
 // fakeRun is a server with one leased run. It records all requests. If a fault is set, the fault responds
 // instead.
 type fakeRun struct {
-	mu       sync.Mutex
-	asked    []string // "POST /events 1/0 [bodies]"
-	appends  int
-	tail     int
-	stored   []json.RawMessage // the newest of the run's events
-	epoch    int
-	cancel   bool
-	faults   map[string]http.HandlerFunc // the key is the method and the last path element
-	answered chan string                 // gets every entry of asked
+	mu        sync.Mutex
+	asked     []string // "POST /events 1/0 [bodies]"
+	appends   int
+	tail      int
+	stored    []json.RawMessage // the newest of the run's events
+	epoch     int
+	cancel    bool
+	faults    map[string]http.HandlerFunc // the key is the method and the last path element
+	responded chan string                 // gets every entry of asked
 }
 
 func newFakeRun() *fakeRun {
-	return &fakeRun{epoch: 1, tail: 1, stored: []json.RawMessage{[]byte(`{"type":"RUN_STARTED"}`)}, faults: map[string]http.HandlerFunc{}, answered: make(chan string, 1000)}
+	return &fakeRun{epoch: 1, tail: 1, stored: []json.RawMessage{[]byte(`{"type":"RUN_STARTED"}`)}, faults: map[string]http.HandlerFunc{}, responded: make(chan string, 1000)}
 }
 
 // fault sets the response to one kind of request. nil restores the normal response.
@@ -54,7 +54,7 @@ func (f *fakeRun) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.asked = append(f.asked, line)
-	defer func() { f.answered <- line }()
+	defer func() { f.responded <- line }()
 	if fault != nil {
 		fault(w, r)
 		return
@@ -123,7 +123,7 @@ func (f *fakeRun) writes() []string {
 func (f *fakeRun) await(t *testing.T, prefix string) string {
 	t.Helper()
 	for {
-		if s := await.Receive(t, "the server is asked for "+prefix, f.answered); strings.HasPrefix(s, prefix) {
+		if s := await.Receive(t, "the server is asked for "+prefix, f.responded); strings.HasPrefix(s, prefix) {
 			return s
 		}
 	}

@@ -76,12 +76,12 @@ func unless(right bool, err error) error {
 
 func TestResponsesOfAProxy(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
-		for kind, answer := range proxyResponses {
+		for kind, response := range proxyResponses {
 			for name, use := range uses {
 				var until atomic.Int64
 				c := b.client(b.serveAll(func(w http.ResponseWriter, r *http.Request) {
 					if time.Now().UnixNano() < until.Load() {
-						answer(w, r)
+						response(w, r)
 					} else {
 						mocknode.WithLevel(node)(w, r)
 					}

@@ -16,11 +16,11 @@ import (
 )
 
 // slowLink is a server behind a connection that carries one MiB per second.
-type slowLink struct{ answer string }
+type slowLink struct{ response string }
 
 func (l slowLink) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/access" {
-		l.answer = mocknode.Access
+		l.response = mocknode.Access
 	}
 	n, err := io.Copy(io.Discard, r.Body)
 	if err != nil {
@@ -31,7 +31,7 @@ func (l slowLink) RoundTrip(r *http.Request) (*http.Response, error) {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
-	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(&slowBody{r: r, rest: l.answer})}, nil
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(&slowBody{r: r, rest: l.response})}, nil
 }
 
 type slowBody struct {
@@ -60,8 +60,8 @@ func TestLargeEventOnSlowLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		large := `{"type":"CUSTOM","name":"photo","value":"` + strings.Repeat("x", event.MaxEventBytes-100) + `"}`
-		connect := func(answer string) *client.Client {
-			c, err := client.New(client.Config{Servers: []string{"http://n1"}, HTTPClient: &http.Client{Transport: slowLink{answer}}})
+		connect := func(response string) *client.Client {
+			c, err := client.New(client.Config{Servers: []string{"http://n1"}, HTTPClient: &http.Client{Transport: slowLink{response}}})
 			if err != nil {
 				t.Fatal(err)
 			}

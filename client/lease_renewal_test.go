@@ -50,17 +50,17 @@ func (f *fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (f *fleet) renewAll(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ Runs []client.Held }
 	json.NewDecoder(r.Body).Decode(&asked)
-	answer := []client.Renewed{}
+	response := []client.Renewed{}
 	for _, h := range asked.Runs {
 		a := client.Renewed{RunID: h.RunID, OK: !f.lost[h.RunID]}
 		if !a.OK {
 			a.Code = "fenced"
 		}
-		answer = append(answer, a)
+		response = append(response, a)
 		f.renewed[h.RunID]++
 	}
 	f.largest = max(f.largest, len(asked.Runs))
-	reply(http.StatusOK, map[string]any{"runs": answer})(w, r)
+	reply(http.StatusOK, map[string]any{"runs": response})(w, r)
 }
 
 // until waits until the renewals satisfy a condition.

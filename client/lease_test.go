@@ -18,18 +18,18 @@ import (
 
 // script serves each request with the next of its responses, then repeats the last one. It records the requests.
 type script struct {
-	mu      sync.Mutex
-	answers []http.HandlerFunc
-	asked   []string
+	mu        sync.Mutex
+	responses []http.HandlerFunc
+	asked     []string
 }
 
 func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	s.mu.Lock()
 	s.asked = append(s.asked, strings.TrimSpace(fmt.Sprintf("%s %s %s %s", r.Method, r.RequestURI, r.Header.Get("Run-Epoch"), body)))
-	h := s.answers[0]
-	if len(s.answers) > 1 {
-		s.answers = s.answers[1:]
+	h := s.responses[0]
+	if len(s.responses) > 1 {
+		s.responses = s.responses[1:]
 	}
 	s.mu.Unlock()
 	h(w, r)
@@ -52,11 +52,11 @@ func TestLeaseCalls(t *testing.T) {
 	window, one := int64(7), event.Epoch(1)
 	fenced := refuse(http.StatusConflict, event.CodeFenced, map[string]any{"epoch": 1, "currentEpoch": 2})
 	for name, c := range map[string]struct {
-		answer http.HandlerFunc
-		call   func(context.Context, *client.Client) (any, error)
-		asked  string
-		want   string
-		err    error
+		respond http.HandlerFunc
+		call    func(context.Context, *client.Client) (any, error)
+		asked   string
+		want    string
+		err     error
 	}{
 		"acquire": {leaseGranted, func(ctx context.Context, c *client.Client) (any, error) {
 			return c.Acquire(ctx, "r/1", client.Acquisition{Holder: "h", LeaseMs: 900, IfEpoch: &one, Steal: true})
@@ -93,7 +93,7 @@ func TestLeaseCalls(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := &script{answers: []http.HandlerFunc{hangUp, c.answer}}
+			s := &script{responses: []http.HandlerFunc{hangUp, c.respond}}
 			got, err := c.call(t.Context(), newClient(t, deadServer(t), serve(t, s.ServeHTTP)))
 			if !errors.Is(err, c.err) || (c.err == nil && err != nil) {
 				t.Fatal(err)
@@ -110,7 +110,7 @@ func TestLeaseCalls(t *testing.T) {
 
 func TestAcquireWaits(t *testing.T) {
 	t.Parallel()
-	s := &script{answers: []http.HandlerFunc{heldBy("g"), heldBy("g"), leaseGranted}}
+	s := &script{responses: []http.HandlerFunc{heldBy("g"), heldBy("g"), leaseGranted}}
 	c := newClient(t, serve(t, s.ServeHTTP))
 	got, err := c.Acquire(t.Context(), "r", client.Acquisition{Holder: "h", Wait: time.Minute})
 	if err != nil || got.Epoch != 2 || len(s.asked) != 3 || !strings.Contains(s.asked[0], `"waitMs":30000`) { // half the time of an attempt
@@ -169,7 +169,7 @@ func TestLostLockEndsItsContext(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, b *bubble) {
-				s := &script{answers: []http.HandlerFunc{lockGranted, c.then}}
+				s := &script{responses: []http.HandlerFunc{lockGranted, c.then}}
 				cl := b.client(b.serve(s.ServeHTTP))
 				l, err := cl.Lock(t.Context(), "k", client.Acquisition{Holder: "h"})
 				if err != nil {

@@ -17,7 +17,7 @@ import (
 func TestCreateRun(t *testing.T) {
 	t.Parallel()
 	var keys []string
-	answer := func(w http.ResponseWriter, r *http.Request) {
+	respond := func(w http.ResponseWriter, r *http.Request) {
 		keys = append(keys, r.Header.Get("Idempotency-Key"))
 		if len(keys) == 1 {
 			hangUp(w, r)
@@ -30,7 +30,7 @@ func TestCreateRun(t *testing.T) {
 		io.WriteString(w, `{"runId":"r","threadId":"r","status":"running","ended":false,"epoch":1,"tail":1,"lease":{"holder":"h","leaseMs":5000,"state":"held"},
 			"takeoverMs":0,"startedAt":1,"updatedAt":1,"grammar":"strict","open":{"messages":[],"toolCalls":[]},"created":true}`)
 	}
-	c := newClient(t, serve(t, answer))
+	c := newClient(t, serve(t, respond))
 	got, err := c.CreateRun(context.Background(), client.NewRun{RunID: "r", Holder: "h", LeaseMs: 5000, Input: []byte(`{"n":12345678901234567890,"s":"<&>"}`)})
 	if err != nil || !got.Created || got.Epoch != 1 || got.Lease.Holder != "h" || got.ThreadID != "r" {
 		t.Fatalf("%+v, %v", got, err)

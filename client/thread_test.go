@@ -44,7 +44,7 @@ func TestThreadTail(t *testing.T) {
 	t.Parallel()
 	var asked []string
 	n := 0
-	answers := []string{
+	responses := []string{
 		"retry: 1000\n\nid: 0.1\ndata: {\"n\":1}\n\nid: 0.2\ndata: {\"n\":2}\n\nid: 0.3\nda",
 		"id: 0.2\ndata: {\"n\":2}\n\nid: 0.3\ndata: {\"n\":3}\n\nid: 0.5\ndata: {\"n\":5}\n\n", // skips one
 		"id: 0.4\ndata: {\"n\":4}\n\nid: 2.1\ndata: {\"n\":5}\n\n",                             // 1 was deleted
@@ -53,8 +53,8 @@ func TestThreadTail(t *testing.T) {
 	}
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		asked = append(asked, r.URL.Query().Get("after")+"/"+r.Header.Get("Last-Event-ID"))
-		io.WriteString(w, answers[n])
-		n = min(n+1, len(answers)-1)
+		io.WriteString(w, responses[n])
+		n = min(n+1, len(responses)-1)
 	}))
 	var got []string
 	for rec, err := range c.ThreadTail(context.Background(), "t", event.ThreadCursor{}) {

@@ -50,7 +50,9 @@
 //
 // A name that repeats a JSON field or value keeps its word:
 //
-//	Asked, Question   an interrupt; raised by a run that ends with it
-//	Answer, Answered  the decision that resumes an interrupt; for a tool call, its result; of a model, its reply
-//	Lapsed            expired
+//	AskedBy, AskedAt      the run that has raised an interrupt, and when
+//	AnsweredBy            who has sent the decision on an interrupt
+//	EarlierStep.Answered  the tool call has its result
+//	Step.Answer           the reply of a model
+//	Lapsed                expired
 package event

@@ -94,17 +94,17 @@ func TestReadersAreWoken(t *testing.T) {
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		type seen struct {
-			answer  any
+			result  any
 			version uint64
 		}
 		last, ctx := map[[2]any]seen{}, context.Background()
-		look := func(what string, id any, w *state.Watch, answer any) {
+		look := func(what string, id any, w *state.Watch, result any) {
 			was, known := last[[2]any{what, id}]
 			if known {
 				defer w.Close() // the first watch stays
 			}
-			if last[[2]any{what, id}] = (seen{answer, w.Version()}); known && answer != was.answer && w.Version() == was.version {
-				t.Fatalf("%s of %s has changed from %v to %v, and its reader was not woken", what, id, was.answer, answer)
+			if last[[2]any{what, id}] = (seen{result, w.Version()}); known && result != was.result && w.Version() == was.version {
+				t.Fatalf("%s of %s has changed from %v to %v, and its reader was not woken", what, id, was.result, result)
 			}
 		}
 		for range l.draw(t, 200) {

@@ -22,10 +22,10 @@ func TestCostOfADecisionIsIndependentOfOlderInterrupts(t *testing.T) {
 		started := ev(t, approving("last"))
 		admit := func(ctx context.Context, fold func(context.Context) error) error { return fold(ctx) }
 		return testing.AllocsPerRun(20, func() {
-			if run, err := m.Asker(t.Context(), "t", "last"); err != nil || run.RunID != "asks-last" {
+			if run, err := m.InterruptedRun(t.Context(), "t", "last"); err != nil || run.RunID != "asks-last" {
 				t.Fatalf("the interrupted run is %+v, %v", run, err)
 			}
-			if _, err := m.ReviewAnswers(t.Context(), "t", "resumes", &started, admit); err != nil {
+			if _, err := m.ReviewDecisions(t.Context(), "t", "resumes", &started, admit); err != nil {
 				t.Fatal(err)
 			}
 		})

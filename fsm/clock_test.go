@@ -18,7 +18,7 @@ func (m *machine) doAt(now event.Time, commands ...command.Command) []command.Re
 	return m.Apply(&raft.Log{Index: m.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: entry}).([]command.Result)
 }
 
-func asksUntil(id string, expires event.Time) string {
+func raisesUntil(id string, expires event.Time) string {
 	return fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"r","expiresAt":%q}]}}`,
 		id, time.UnixMilli(int64(expires)).UTC().Format(time.RFC3339))
 }
@@ -50,7 +50,7 @@ func TestInterruptsExpireByTheTimeOfDay(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
 		m.doAt(noon, command.RaiseLevel{Level: command.LevelEndings},
-			batch(t, "long", inThread("long"), asksUntil("long", noon+600_000)), batch(t, "short", inThread("short"), asksUntil("short", noon+1000)))
+			batch(t, "long", inThread("long"), raisesUntil("long", noon+600_000)), batch(t, "short", inThread("short"), raisesUntil("short", noon+1000)))
 		m.doAt(noon+anHour, command.LeaderStart{Term: 2})
 		m.doAt(noon+anHour+1000, command.SetClock{AheadMs: anHour})
 		if refusal := m.doAt(0, batch(t, "late", resumingStart("resolved", "short")))[0].Refusal; !errors.Is(refusal, event.ErrInterruptNotPending) {

@@ -79,9 +79,9 @@ func (c *Config) validateAndSetDefaults() error {
 	return nil
 }
 
-// placement returns where the state is stored.
-func (c *Config) placement() stored.Placement {
-	return stored.Placement{Dir: c.Dir, InMemory: c.InMemory, Log: c.Logger}
+// location returns where the state is stored.
+func (c *Config) location() stored.Location {
+	return stored.Location{Dir: c.Dir, InMemory: c.InMemory, Log: c.Logger}
 }
 
 // indexDir returns the directory of the index. It is empty for a machine without files.

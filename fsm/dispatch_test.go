@@ -190,7 +190,7 @@ func (w *dispatchWorld) restore(t *rapid.T) {
 
 func (w *dispatchWorld) check(t *rapid.T) {
 	runs, seen := w.open(t, w.steady), map[event.ThreadID]bool{}
-	placed, most := map[event.LimitKey]int{}, map[event.LimitKey]int{}
+	slots, most := map[event.LimitKey]int{}, map[event.LimitKey]int{}
 	for i, r := range w.open(t, w.restored) {
 		if (r.Wait == nil) != (runs[i].Wait == nil) || r.Wait != nil && *r.Wait != *runs[i].Wait {
 			t.Fatalf("%s waits for %v, and after a restore for %v", r.RunID, runs[i].Wait, r.Wait)
@@ -201,10 +201,10 @@ func (w *dispatchWorld) check(t *rapid.T) {
 		w.checkAsleep(t, r)
 		if seen[r.ThreadID] = true; r.Limit != nil && r.Lease != nil && r.Lease.State.HasSlot() && w.yielded[r.RunID] != r.Epoch {
 			key := r.Limit.In(r.ThreadID)
-			placed[key], most[key] = placed[key]+1, map[string]int{"k": 2, "l": 1}[key.Key]
+			slots[key], most[key] = slots[key]+1, map[string]int{"k": 2, "l": 1}[key.Key]
 		}
 	}
-	for key, n := range placed {
+	for key, n := range slots {
 		if n > most[key] {
 			t.Fatalf("%d runs with %v have a host", n, key)
 		}
@@ -244,13 +244,13 @@ func TestReadyRunsAreTheSameEverywhere(t *testing.T) {
 // The caller has given its slot to another run. In whatever way it loses its host, the next one must wait for a slot.
 func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 	t.Parallel()
-	lapse, rejoin := command.ExpireLease{Run: "caller", Epoch: 1, Tail: 1}, command.SetSlot{Run: "caller", Epoch: 1}
+	expire, rejoin := command.ExpireLease{Run: "caller", Epoch: 1, Tail: 1}, command.SetSlot{Run: "caller", Epoch: 1}
 	for name, commands := range map[string][]command.Command{
 		"its host lives":               {},
-		"its host dies":                {lapse},
-		"it wants its place, and dies": {rejoin, lapse},
-		"its host comes back":          {lapse, command.ReviveLease{Run: "caller", Epoch: 1}},
-		"it comes back for its place":  {lapse, rejoin},
+		"its host dies":                {expire},
+		"it wants its place, and dies": {rejoin, expire},
+		"its host comes back":          {expire, command.ReviveLease{Run: "caller", Epoch: 1}},
+		"it comes back for its place":  {expire, rejoin},
 	} {
 		m, steal := open(t, ""), command.AcquireLease{Run: "caller", Holder: "next", LeaseMs: 1000, Steal: true}
 		m.do(t, command.RaiseLevel{Level: command.LevelEndings})

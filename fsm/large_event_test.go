@@ -123,7 +123,7 @@ func TestSwitchReadsNothing(t *testing.T) {
 	if _, err := m.Export(context.Background(), &export); err != nil {
 		t.Fatal(err)
 	}
-	next, res, err := stored.ImportStore(m.Machine.cfg.placement(), m.state.Store.Dir(), &export)
+	next, res, err := stored.ImportStore(m.Machine.cfg.location(), m.state.Store.Dir(), &export)
 	if err != nil {
 		t.Fatal(err)
 	}

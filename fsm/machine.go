@@ -56,7 +56,7 @@ func Open(cfg Config) (*Machine, error) {
 	if err := cfg.validateAndSetDefaults(); err != nil {
 		return nil, err
 	}
-	st, err := stored.OpenStore(cfg.placement())
+	st, err := stored.OpenStore(cfg.location())
 	if err != nil {
 		return nil, err
 	}

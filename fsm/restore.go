@@ -18,7 +18,7 @@ import (
 // already open.
 func (m *Machine) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
-	next, resident, err := stored.ImportStore(m.cfg.placement(), m.state.Store.Dir(), rc)
+	next, resident, err := stored.ImportStore(m.cfg.location(), m.state.Store.Dir(), rc)
 	if err != nil {
 		return fmt.Errorf("fsm: restore: %w", err)
 	}

@@ -67,9 +67,9 @@ func (k *keeper) hasFirstInput(r *keptRun) bool {
 // isEvidence reports whether another run's interrupt needs a run, because the tool of that interrupt may have run.
 func (k *keeper) isEvidence(r *keptRun) bool {
 	at := slices.Index(k.runs, r)
-	for i, asker := range k.runs {
+	for i, interrupted := range k.runs {
 		switch {
-		case !asker.pending() && !asker.isBeingResumed():
+		case !interrupted.pending() && !interrupted.isBeingResumed():
 		case i < at && r.lostDecision():
 			return true
 		case i > at && slices.ContainsFunc(k.runs[at:i], (*keptRun).lostDecision) && !slices.ContainsFunc(k.runs[at:i], (*keptRun).completed):

@@ -29,7 +29,7 @@ func commandsOf(t *testing.T, steps ...string) (commands []command.Command) {
 	for _, step := range steps {
 		commands = append(commands, map[string][]command.Command{
 			"asks":            {batch(t, "asker", inThread("asker"), interruptedEnd("q"))},
-			"asks briefly":    {batch(t, "asker", inThread("asker"), asksUntil("q", noon+1000))},
+			"asks briefly":    {batch(t, "asker", inThread("asker"), raisesUntil("q", noon+1000))},
 			"asks again":      {batch(t, "again", inThread("again"), interruptedEnd("q"))},
 			"pays, fails":     {batch(t, "paid", approves, custom(1), failed)},
 			"approves":        {batch(t, "second", approves)},
@@ -131,7 +131,7 @@ func TestDeletingEvidenceCancelsItsInterrupt(t *testing.T) {
 		steps   []string
 		deleted event.RunID
 		refusal error // of the deletion
-		answer  error
+		want    error
 	}{
 		{[]string{"asks", "pays, fails"}, "paid", nil, event.ErrInterruptNotPending},
 		{[]string{"asks", "pays, fails", "asks again"}, "paid", nil, event.ErrInterruptNotPending},
@@ -145,7 +145,7 @@ func TestDeletingEvidenceCancelsItsInterrupt(t *testing.T) {
 		m := open(t, "")
 		m.play(t, c.steps...)
 		results := m.do(t, command.DeleteRun{Run: c.deleted}, batch(t, "last", resumingStart("resolved", "q")))
-		if !errors.Is(results[0].Refusal, c.refusal) || !errors.Is(results[1].Refusal, c.answer) {
+		if !errors.Is(results[0].Refusal, c.refusal) || !errors.Is(results[1].Refusal, c.want) {
 			t.Errorf("%q: deleting %s gets %v, and an answer %v", c.steps, c.deleted, results[0].Refusal, results[1].Refusal)
 		}
 		m.close(t)

@@ -61,8 +61,8 @@ func TestInterruptIDsAgain(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"approve","reason":"tool_call","toolCallId":"call_0"}]}}`
-	answers := func(payload string) string {
+	const raises = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"approve","reason":"tool_call","toolCallId":"call_0"}]}}`
+	resumes := func(payload string) string {
 		return `{"type":"RUN_STARTED","threadId":"t","input":{"threadId":"t","runId":"x","messages":[],"resume":[{"interruptId":"approve","status":"resolved","payload":` + payload + `}]}}`
 	}
 	pending := func(by event.RunID) {
@@ -78,15 +78,15 @@ func TestInterruptIDsAgain(t *testing.T) {
 			t.Fatal(res[0].Refusal)
 		}
 	}
-	accepted(m.do(t, batch(t, "r1", `{"type":"RUN_STARTED","threadId":"t"}`, asks)))
+	accepted(m.do(t, batch(t, "r1", `{"type":"RUN_STARTED","threadId":"t"}`, raises)))
 	pending("r1")
-	accepted(m.do(t, batch(t, "r2", strings.Replace(answers("1"), `"x"`, `"r2"`, 1), asks)))
+	accepted(m.do(t, batch(t, "r2", strings.Replace(resumes("1"), `"x"`, `"r2"`, 1), raises)))
 	pending("r2")
-	accepted(m.do(t, batch(t, "r3", strings.Replace(answers("2"), `"x"`, `"r3"`, 1))))
+	accepted(m.do(t, batch(t, "r3", strings.Replace(resumes("2"), `"x"`, `"r3"`, 1))))
 	accepted(m.do(t, batch(t, "r3", `{"type":"RUN_ERROR","message":"gone"}`)))
 	pending("r2") // the decision came to nothing
-	accepted(m.do(t, batch(t, "r4", strings.Replace(answers("3"), `"x"`, `"r4"`, 1), `{"type":"RUN_FINISHED"}`)))
-	if res := m.do(t, batch(t, "r5", strings.Replace(answers("4"), `"x"`, `"r5"`, 1))); !errors.Is(res[0].Refusal, event.ErrInterruptNotPending) {
+	accepted(m.do(t, batch(t, "r4", strings.Replace(resumes("3"), `"x"`, `"r4"`, 1), `{"type":"RUN_FINISHED"}`)))
+	if res := m.do(t, batch(t, "r5", strings.Replace(resumes("4"), `"x"`, `"r5"`, 1))); !errors.Is(res[0].Refusal, event.ErrInterruptNotPending) {
 		t.Fatalf("answered twice: %v", res[0].Refusal)
 	}
 }

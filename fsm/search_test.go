@@ -80,7 +80,7 @@ func TestSearchReadsOnlyText(t *testing.T) {
 
 func TestSearchFindsHistoryOnce(t *testing.T) {
 	t.Parallel()
-	question, answer, next := listedMessage("q", "user", "word?"), listedMessage("a", "assistant", "word!"), listedMessage("n", "user", "next")
+	prompt, reply, next := listedMessage("q", "user", "word?"), listedMessage("a", "assistant", "word!"), listedMessage("n", "user", "next")
 	snapshot := func(list ...string) string {
 		return `{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(list, ",") + `]}`
 	}
@@ -89,21 +89,21 @@ func TestSearchFindsHistoryOnce(t *testing.T) {
 		events []string
 		want   string // of the second run
 	}{
-		"the same ids":           {input: []string{question, answer, next}},
+		"the same ids":           {input: []string{prompt, reply, next}},
 		"new ids":                {input: []string{listedMessage("x", "user", "word?"), listedMessage("y", "assistant", "word!"), next}},
-		"another form":           {input: []string{question, listedMessage("a", "assistant", "word !"), next}},
-		"a new answer":           {input: []string{question}, events: []string{textChunk("a", "word!")}, want: "r2/a "},
-		"asked again":            {input: []string{question, answer, listedMessage("x", "user", "word?")}, want: "r2/x "},
+		"another form":           {input: []string{prompt, listedMessage("a", "assistant", "word !"), next}},
+		"a new answer":           {input: []string{prompt}, events: []string{textChunk("a", "word!")}, want: "r2/a "},
+		"asked again":            {input: []string{prompt, reply, listedMessage("x", "user", "word?")}, want: "r2/x "},
 		"an id is used again":    {input: []string{listedMessage("q", "user", "another word")}, want: "r2/q "},
-		"a snapshot":             {events: []string{snapshot(question, answer, next, listedMessage("x", "assistant", "word!"))}, want: "r2/x "},
-		"a withdrawn message":    {input: []string{question, listedMessage("w", "assistant", "wrong word"), answer, next}},
+		"a snapshot":             {events: []string{snapshot(prompt, reply, next, listedMessage("x", "assistant", "word!"))}, want: "r2/x "},
+		"a withdrawn message":    {input: []string{prompt, listedMessage("w", "assistant", "wrong word"), reply, next}},
 		"history of elsewhere":   {input: []string{listedMessage("x", "assistant", "old word"), next}, want: "r2/x "},
-		"a result of the client": {input: []string{question, answer, `{"id":"x","role":"tool","toolCallId":"c","content":"word"}`}, want: "r2/x "},
+		"a result of the client": {input: []string{prompt, reply, `{"id":"x","role":"tool","toolCallId":"c","content":"word"}`}, want: "r2/x "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := open(t, "")
 			defer m.close(t)
-			m.addRun(t, "r1", "t", question, `{"type":"TEXT_MESSAGE_START","messageId":"w"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"w","delta":"wrong word"}`,
+			m.addRun(t, "r1", "t", prompt, `{"type":"TEXT_MESSAGE_START","messageId":"w"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"w","delta":"wrong word"}`,
 				`{"type":"TEXT_MESSAGE_END","messageId":"w","metadata":{"`+event.WithdrawnKey+`":true}}`, textChunk("a", "word!"))
 			m.addRun(t, "between", "t", "")
 			m.addRun(t, "r2", "t", strings.Join(c.input, ","), c.events...)
@@ -119,12 +119,12 @@ func TestSearchFindsHistoryOnce(t *testing.T) {
 func TestFindingWithArchivedRuns(t *testing.T) {
 	t.Parallel()
 	m, packs := archiving(t)
-	question := listedMessage("q", "user", "word?")
-	m.addRun(t, "a:old", "a:t", question, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`)
-	m.addRun(t, "b:old", "b:t", question)
+	prompt := listedMessage("q", "user", "word?")
+	m.addRun(t, "a:old", "a:t", prompt, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay","delta":"{}"}`)
+	m.addRun(t, "b:old", "b:t", prompt)
 	m.flushNow(t)
 	m.archiveAll(t)
-	m.addRun(t, "a:new", "a:t", question+","+listedMessage("n", "user", "next"),
+	m.addRun(t, "a:new", "a:t", prompt+","+listedMessage("n", "user", "next"),
 		`{"type":"TOOL_CALL_RESULT","messageId":"r","toolCallId":"c","content":"no","metadata":{"failed":true}}`)
 	m.flushNow(t)
 	joined := openWith(t, "", packs)

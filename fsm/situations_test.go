@@ -27,7 +27,7 @@ type situation struct {
 	newForm bool
 }
 
-const asksForApproval = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","metadata":{"runlog.expects":"approval"}}]}}`
+const raisesApproval = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","metadata":{"runlog.expects":"approval"}}]}}`
 
 func situations(t tb) []situation {
 	type commands = []command.Command
@@ -43,20 +43,20 @@ func situations(t tb) []situation {
 		a.Epoch = ptr(event.Epoch(1))
 		return a
 	}
-	ask := func(id event.RunID, question string) command.Command {
-		return batch(t, id, inThread(id), interruptedEnd(question))
+	raise := func(id event.RunID, interrupt string) command.Command {
+		return batch(t, id, inThread(id), interruptedEnd(interrupt))
 	}
 	look := func(id event.RunID) command.Command { return command.PatchRun{Run: id, Patch: []byte(`{}`)} }
 	one := event.Limit{Key: "k", Max: 1}
 
 	running := commands{command.CreateRun{Run: "main", Thread: "t", Started: begins, Limit: one}, acquire("main")}
-	childAsks := slices.Concat(running, commands{
+	childRaises := slices.Concat(running, commands{
 		command.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, interruptedEnd("q")),
 	})
-	answered := slices.Concat(childAsks, commands{command.CreateRun{Run: "answer", Thread: thread, Started: approves("q")}})
-	answerAgain := command.CreateRun{Run: "again", Thread: thread, Started: approves("q")}
+	decided := slices.Concat(childRaises, commands{command.CreateRun{Run: "answer", Thread: thread, Started: approves("q")}})
+	decideAgain := command.CreateRun{Run: "again", Thread: thread, Started: approves("q")}
 	waitForChild := &command.ReleaseToWait{Run: "main", Epoch: 1, Calls: []childrun.CallID{call}}
-	asksAgain := func(agent event.AgentName) commands {
+	raisesAgain := func(agent event.AgentName) commands {
 		return commands{command.CreateRun{Run: "reply", Thread: thread, Started: begins, Agent: agent}, batch(t, "reply", interruptedEnd("q"))}
 	}
 	var openMessages []string
@@ -69,8 +69,8 @@ func situations(t tb) []situation {
 		Started: ptr(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.retry":{"passed":["idle"]}}}`)),
 	}
 	const startsCall = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`
-	const asksAboutCall = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","toolCallId":"c"}]}}`
-	laterTurn := commands{batch(t, "asker", inThread("asker"), startsCall, asksAboutCall), command.CreateRun{Run: "later", Thread: "t", Started: begins}}
+	const raisesForCall = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","toolCallId":"c"}]}}`
+	laterTurn := commands{batch(t, "asker", inThread("asker"), startsCall, raisesForCall), command.CreateRun{Run: "later", Thread: "t", Started: begins}}
 	approval := command.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
 	reviewed := command.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
 	reviewed.Started.Header.Dialogue.Review = 1
@@ -82,19 +82,19 @@ func situations(t tb) []situation {
 	cancels := ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`))
 	failsAfter := func(parent event.RunID, input *event.Event) commands {
 		return commands{
-			batch(t, "first", inThread("first"), finished), batch(t, "elsewhere", started, finished), ask("asker", "q"),
+			batch(t, "first", inThread("first"), finished), batch(t, "elsewhere", started, finished), raise("asker", "q"),
 			command.CreateRun{Run: "edit", Thread: "t", Parent: parent, Started: input}, batch(t, "edit", failed), approval,
 		}
 	}
 
-	askedAgain := slices.Concat(laterTurn, commands{approval, batch(t, "third", inThread("third"), startsCall, asksAboutCall)})
+	raisedAgain := slices.Concat(laterTurn, commands{approval, batch(t, "third", inThread("third"), startsCall, raisesForCall)})
 	secondApproval := command.CreateRun{Run: "second", Thread: "t", Started: approves("q")}
 
 	const halfCall = `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"pay"}`
 	const moreArguments = `{"type":"TOOL_CALL_ARGS","toolCallId":"c","delta":"0"}`
 	repeatedTurn := commands{batch(t, "dead", inThread("dead"), halfCall), laterTurn[0], approval}
 
-	reviewerAndDefaultAgentAsk := slices.Concat(running, commands{
+	reviewerAndDefaultAgentRaise := slices.Concat(running, commands{
 		command.CreateRun{Run: child, Thread: thread, Started: begins, Agent: "reviewer", Caller: "main", CallerEpoch: 1},
 		command.CreateRun{Run: "other", Thread: thread, Started: begins, Sender: user},
 		batch(t, child, interruptedEnd("q")), batch(t, "other", interruptedEnd("p")),
@@ -111,7 +111,7 @@ func situations(t tb) []situation {
 
 	return []situation{{
 		name:     "a new branch begins between the review of an approval and its creation",
-		commands: commands{ask("asker", "q"), command.CreateRun{Run: "root", Thread: "t", Parent: "root", Started: begins}, approval},
+		commands: commands{raise("asker", "q"), command.CreateRun{Run: "root", Thread: "t", Parent: "root", Started: begins}, approval},
 		want:     event.CodeInterruptOutdated, since: command.LevelSafeDefaults, before: "waits for host",
 	}, {
 		name: "a message is enqueued while a run that was not enqueued waits for its start",
@@ -140,11 +140,11 @@ func situations(t tb) []situation {
 		want: "waits for host", since: command.LevelSafeDefaults, before: event.CodeInterruptNotPending,
 	}, {
 		name:     "a user cancels a child's interrupt in a run of another agent",
-		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("p", "q")),
+		commands: slices.Concat(reviewerAndDefaultAgentRaise, userCancels("p", "q")),
 		want:     new(event.DecisionForbidden).Code(), since: command.LevelCallAgent, before: "waits for host",
 	}, {
 		name:     "a user cancels another agent's interrupt in a run of the child's agent",
-		commands: slices.Concat(reviewerAndDefaultAgentAsk, userCancels("q", "p")),
+		commands: slices.Concat(reviewerAndDefaultAgentRaise, userCancels("q", "p")),
 		want:     "waits for host",
 	}, {
 		name:     "the run of a dead server has the call of an approval",
@@ -156,11 +156,11 @@ func situations(t tb) []situation {
 		want:     event.CodeInvalidEvent,
 	}, {
 		name:     "that server comes back, and asks about its own call with the same ids",
-		commands: commands{batch(t, "dead", inThread("dead"), startsCall), laterTurn[0], approval, batch(t, "dead", asksAboutCall)},
+		commands: commands{batch(t, "dead", inThread("dead"), startsCall), laterTurn[0], approval, batch(t, "dead", raisesForCall)},
 		want:     event.CodeInvalidEvent,
 	}, {
 		name:     "an older run asks with both ids of an approval",
-		commands: commands{batch(t, "dead", inThread("dead")), laterTurn[0], approval, batch(t, "dead", asksAboutCall)},
+		commands: commands{batch(t, "dead", inThread("dead")), laterTurn[0], approval, batch(t, "dead", raisesForCall)},
 		want:     event.CodeInvalidEvent, since: command.LevelIdleRuns, before: "done",
 	}, {
 		name: "an older lenient run continues an approved call without its start",
@@ -170,22 +170,22 @@ func situations(t tb) []situation {
 		want: event.CodeInvalidEvent, since: command.LevelIdleRuns, before: "done",
 	}, {
 		name:     "an id gets a second approval while the first one waits",
-		commands: slices.Concat(askedAgain, commands{secondApproval}),
+		commands: slices.Concat(raisedAgain, commands{secondApproval}),
 		want:     event.CodeInvalidEvent, since: command.LevelConversations, before: "waits for host",
 	}, {
 		name:     "an id gets a second approval after the wait of the first one",
-		commands: slices.Concat(askedAgain, commands{batch(t, "later", finished), secondApproval}),
+		commands: slices.Concat(raisedAgain, commands{batch(t, "later", finished), secondApproval}),
 		want:     "waits for host",
 	}, {
 		name: "one of two approvals of a call asks something else with the id of the other",
 		commands: commands{
-			batch(t, "asker", inThread("asker"), startsCall, strings.Replace(asksAboutCall, "[", `[{"id":"p","reason":"r","toolCallId":"c"},`, 1)),
+			batch(t, "asker", inThread("asker"), startsCall, strings.Replace(raisesForCall, "[", `[{"id":"p","reason":"r","toolCallId":"c"},`, 1)),
 			command.CreateRun{Run: "other", Thread: "t", Started: approves("p")}, approval, batch(t, "other", interruptedEnd("q")),
 		},
 		want: event.CodeInvalidEvent, since: command.LevelConversations, before: "done",
 	}, {
 		name:     "an id is cancelled while its first approval waits",
-		commands: slices.Concat(askedAgain, commands{command.CreateRun{Run: "second", Thread: "t", Started: cancels}}),
+		commands: slices.Concat(raisedAgain, commands{command.CreateRun{Run: "second", Thread: "t", Started: cancels}}),
 		want:     "waits for host",
 	}, {
 		name:     "the run that asked is deleted while its approval waits",
@@ -193,7 +193,7 @@ func situations(t tb) []situation {
 		want:     event.CodeRunActive, since: command.LevelConversations, before: "done",
 	}, {
 		name: "the run that asked again is purged while the approval waits",
-		commands: slices.Concat(askedAgain, commands{
+		commands: slices.Concat(raisedAgain, commands{
 			command.PatchRun{Run: "third", Retain: &command.RetainPatch{Ms: ptr(int64(0))}}, command.PurgeRun{Run: "third"},
 		}),
 		want: event.CodeStaleVerdict, since: command.LevelConversations, before: "done",
@@ -208,7 +208,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "an edit fails after the deletion of its parent",
 		commands: commands{
-			batch(t, "first", inThread("first"), finished), ask("asker", "q"), command.CreateRun{Run: "edit", Thread: "t", Parent: "first", Started: cancels},
+			batch(t, "first", inThread("first"), finished), raise("asker", "q"), command.CreateRun{Run: "edit", Thread: "t", Parent: "first", Started: cancels},
 			command.DeleteRun{Run: "first"}, batch(t, "edit", failed), approval,
 		},
 		want: event.CodeInterruptNotPending, since: command.LevelConversations, before: "waits for host",
@@ -226,8 +226,8 @@ func situations(t tb) []situation {
 		want:     "waits for host",
 	}, {
 		name: "an edit cancels the interrupt of a child and fails",
-		commands: slices.Concat(childAsks, commands{
-			command.CreateRun{Run: "edit", Thread: thread, Parent: "edit", Started: cancels}, batch(t, "edit", failed), answerAgain,
+		commands: slices.Concat(childRaises, commands{
+			command.CreateRun{Run: "edit", Thread: thread, Parent: "edit", Started: cancels}, batch(t, "edit", failed), decideAgain,
 		}),
 		want: "waits for host",
 	}, {
@@ -265,7 +265,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "the node of a snapshot has missed a second approval",
 		commands: slices.Concat(laterTurn, commands{
-			approval, ask("other", "p"), command.CreateRun{Run: "second", Thread: "t", Started: approves("p")}, reviewedList,
+			approval, raise("other", "p"), command.CreateRun{Run: "second", Thread: "t", Started: approves("p")}, reviewedList,
 		}),
 		want: event.CodeStaleReview,
 	}, {
@@ -284,14 +284,14 @@ func situations(t tb) []situation {
 	}, {
 		name: "the question of a child still expects an approval when it opens again",
 		commands: slices.Concat(running, commands{
-			command.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, asksForApproval),
+			command.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, raisesApproval),
 			command.CreateRun{Run: "answer", Thread: thread, Started: cancels},
-			batch(t, "answer", failed), answerAgain,
+			batch(t, "answer", failed), decideAgain,
 		}),
 		want: event.CodeInvalidEvent, since: command.LevelLifetimes, before: "waits for host",
 	}, {
 		name:     "a call goes on when its question gets a second answer",
-		commands: slices.Concat(answered, commands{batch(t, "answer", failed), answerAgain, waitForChild}),
+		commands: slices.Concat(decided, commands{batch(t, "answer", failed), decideAgain, waitForChild}),
 		want:     "waits for calls", since: command.LevelEndings, before: "waits for host",
 	}, {
 		name: "retention keeps the first input for a second question",
@@ -302,36 +302,36 @@ func situations(t tb) []situation {
 		want: event.CodeStaleVerdict, since: command.LevelChanges, before: "done",
 	}, {
 		name:     "a call has ended if its answer is deleted",
-		commands: slices.Concat(answered, commands{batch(t, "answer", finished), command.DeleteRun{Run: "answer"}, waitForChild}),
+		commands: slices.Concat(decided, commands{batch(t, "answer", finished), command.DeleteRun{Run: "answer"}, waitForChild}),
 		want:     "waits for host",
 	}, {
 		name: "a caller wakes when its child's question is deleted with another run",
-		commands: slices.Concat(childAsks, commands{
+		commands: slices.Concat(childRaises, commands{
 			waitForChild, command.CreateRun{Run: "other", Thread: thread, Started: begins}, batch(t, "other", interruptedEnd("q")), command.DeleteRun{Run: "other"}, look("main"),
 		}),
 		want: "waits for host", since: command.LevelChanges, before: "waits for calls",
 	}, {
 		name:     "a caller wakes after the answer to a question that its child has asked again",
-		commands: slices.Concat(childAsks, commands{waitForChild}, asksAgain(""), commands{answerAgain, batch(t, "again", finished), look("main")}),
+		commands: slices.Concat(childRaises, commands{waitForChild}, raisesAgain(""), commands{decideAgain, batch(t, "again", finished), look("main")}),
 		want:     "waits for host", since: command.LevelLifetimes, before: "waits for calls",
 	}, {
 		name:     "a call goes on while a repeated question is pending",
-		commands: slices.Concat(childAsks, asksAgain(""), commands{waitForChild}),
+		commands: slices.Concat(childRaises, raisesAgain(""), commands{waitForChild}),
 		want:     "waits for calls",
 	}, {
 		name:     "a cancel closes a repeated question",
-		commands: slices.Concat(childAsks, asksAgain(""), commands{command.CancelRun{Run: "main"}, answerAgain}),
+		commands: slices.Concat(childRaises, raisesAgain(""), commands{command.CancelRun{Run: "main"}, decideAgain}),
 		want:     event.CodeInterruptNotPending, since: command.LevelLifetimes, before: "waits for host",
 	}, {
 		name:     "a call ends when another agent replaces its question",
-		commands: slices.Concat(childAsks, commands{waitForChild}, asksAgain("other"), commands{look("main")}),
+		commands: slices.Concat(childRaises, commands{waitForChild}, raisesAgain("other"), commands{look("main")}),
 		want:     "waits for host", since: command.LevelLifetimes, before: "waits for calls",
 	}, {
 		name: "a call ends when one question is replaced and the other one is deleted",
-		commands: slices.Concat(childAsks, commands{
+		commands: slices.Concat(childRaises, commands{
 			command.CreateRun{Run: "first", Thread: thread, Started: approves("q")}, batch(t, "first", interruptedEnd("o", "p")),
 			command.CreateRun{Run: "second", Thread: thread, Started: approves("p")}, batch(t, "second", interruptedEnd("q")), waitForChild,
-		}, asksAgain("other"), commands{command.DeleteRun{Run: "first"}, look("main")}),
+		}, raisesAgain("other"), commands{command.DeleteRun{Run: "first"}, look("main")}),
 		want: "waits for host", since: command.LevelLifetimes, before: "waits for calls",
 	}, {
 		name: "a restore fences the epoch that comes next in its backup",
@@ -342,13 +342,13 @@ func situations(t tb) []situation {
 		want: event.CodeFenced, since: command.LevelLifetimes, before: "done",
 	}, {
 		name: "a question stays closed after a cancel, also if the caller is deleted",
-		commands: slices.Concat(answered, commands{
-			acquire("answer"), command.CancelRun{Run: "main"}, write("main", finished), command.DeleteRun{Run: "main"}, write("answer", failed), answerAgain,
+		commands: slices.Concat(decided, commands{
+			acquire("answer"), command.CancelRun{Run: "main"}, write("main", finished), command.DeleteRun{Run: "main"}, write("answer", failed), decideAgain,
 		}),
 		want: event.CodeInterruptNotPending, since: command.LevelJobs, before: "waits for host",
 	}, {
 		name: "a cancel spares the call of another run, also if the child is deleted",
-		commands: slices.Concat(commands{batch(t, "older", inThread("older"))}, answered, commands{
+		commands: slices.Concat(commands{batch(t, "older", inThread("older"))}, decided, commands{
 			command.DeleteRun{Run: child}, command.CancelRun{Run: "older"}, look("answer"),
 		}),
 		want: "waits for host",
@@ -366,7 +366,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "a retry takes its question back from a message that no host has seen",
 		commands: slices.Concat(running, commands{
-			command.CreateRun{Run: "message", Thread: "t", Started: begins, Enqueue: true}, ask("asker", "q"),
+			command.CreateRun{Run: "message", Thread: "t", Started: begins, Enqueue: true}, raise("asker", "q"),
 			batch(t, "answer", resumingStart("resolved", "q"), failed), write("main", finished),
 			command.CreateRun{Run: "retry", Thread: "t", Parent: "answer", Retry: true, Started: approves("q")},
 		}),
@@ -385,14 +385,14 @@ func situations(t tb) []situation {
 		want:     event.CodeNotRetryable,
 	}, {
 		name: "a user answers a call that a writer has given to another agent",
-		commands: slices.Concat(childAsks, commands{
+		commands: slices.Concat(childRaises, commands{
 			command.CreateRun{Run: "answer", Thread: thread, Started: approves("q"), Agent: "other"}, batch(t, "answer", interruptedEnd("p")),
 			command.CreateRun{Run: "next", Thread: thread, Started: approves("p"), Sender: user},
 		}),
 		want: "waits for host",
 	}, {
 		name: "a user cannot retry another agent in a child's thread",
-		commands: slices.Concat(childAsks, commands{
+		commands: slices.Concat(childRaises, commands{
 			command.CreateRun{Run: "other", Thread: thread, Started: begins, Agent: "other"}, batch(t, "other", failed),
 			command.CreateRun{Run: "retry", Thread: thread, Parent: "other", Retry: true, Started: begins, Sender: user},
 		}),
@@ -400,7 +400,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "a user cannot answer two agents at once through a stream",
 		commands: commands{
-			ask("asker", "q"), command.CreateRun{Run: "other", Thread: "t", Started: begins, Agent: "other"}, batch(t, "other", interruptedEnd("p")),
+			raise("asker", "q"), command.CreateRun{Run: "other", Thread: "t", Started: begins, Agent: "other"}, batch(t, "other", interruptedEnd("p")),
 			&command.OpenRunStream{Run: "answer", Sender: user, Messages: command.RunMessages{Events: []event.Event{ev(t, resumingStart("resolved", "q", "p"))}}},
 		},
 		want: new(event.DecisionForbidden).Code(), since: command.LevelEndings, before: "waits for host",
@@ -421,14 +421,14 @@ func situations(t tb) []situation {
 	}, {
 		name: "a question that was asked again outlives its first run",
 		commands: commands{
-			ask("old", "p"), ask("first", "q"), command.DeleteRun{Run: "old"}, ask("second", "q"), command.DeleteRun{Run: "first"},
+			raise("old", "p"), raise("first", "q"), command.DeleteRun{Run: "old"}, raise("second", "q"), command.DeleteRun{Run: "first"},
 			command.CreateRun{Run: "answer", Thread: "t", Started: approves("q")},
 		},
 		want: "waits for host",
 	}, {
 		name: "a question ends with its run after another deletion",
 		commands: commands{
-			ask("old", "p"), command.DeleteRun{Run: "old"}, ask("asker", "q"), command.DeleteRun{Run: "asker"},
+			raise("old", "p"), command.DeleteRun{Run: "old"}, raise("asker", "q"), command.DeleteRun{Run: "asker"},
 			command.CreateRun{Run: "answer", Thread: "t", Started: approves("q")},
 		},
 		want: event.CodeInterruptNotPending,

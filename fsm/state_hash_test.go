@@ -160,10 +160,10 @@ func hashedSteps(t *testing.T) []command.Command {
 		&command.Subscribe{ID: "ready", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, URL: "u", Ready: &command.ReadyRuns{Agent: "a"}}},
 		&command.OwnedSubscribe{Subscribe: command.Subscribe{ID: "owned", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, URL: "u", Ready: new(command.ReadyRuns)}}})
 	clerk := &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}
-	asks := batch(t, "o1", `{"type":"RUN_STARTED","threadId":"o"}`,
+	raises := batch(t, "o1", `{"type":"RUN_STARTED","threadId":"o"}`,
 		`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","expiresAt":"2100-01-01T00:00:00Z","metadata":{"runlog.needs":"write"}}]}}`)
-	asks.Sender = clerk
-	add(command.RaiseLevel{Level: command.LevelRetries}, asks,
+	raises.Sender = clerk
+	add(command.RaiseLevel{Level: command.LevelRetries}, raises,
 		command.PatchThread{Thread: "o", Patch: []byte(`{"title":"x"}`)},
 		command.CreateRun{Run: "o2", Thread: "o", Sender: clerk, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))},
 		&command.OpenRunStream{Run: "o3", Sender: clerk},

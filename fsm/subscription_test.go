@@ -84,9 +84,9 @@ func TestPullWake(t *testing.T) {
 	}
 }
 
-// TestWakeLapses: a consumer loses its wake when its lease is over by the log's clock, and not earlier. Then the next
+// TestWakeExpires: a consumer loses its wake when its lease is over by the log's clock, and not earlier. Then the next
 // wake begins.
-func TestWakeLapses(t *testing.T) {
+func TestWakeExpires(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)

@@ -57,8 +57,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Registry receives the gateway's metrics, and GET /metrics shows its content. If nil, a new one is used.
 	Registry *prometheus.Registry
-	// OnAnswer is called after each response, with the pattern of the request's route or "". It can be nil.
-	OnAnswer func(r *http.Request, route string, status int)
+	// OnResponse is called after each response, with the pattern of the request's route or "". It can be nil.
+	OnResponse func(r *http.Request, route string, status int)
 	// AllowedNames are the query parameters and fields that pass although no route knows them, such as those that a proxy adds.
 	AllowedNames []string
 	// Heartbeat is the interval of comments in an idle server-sent event stream. Default 15 s.

@@ -39,7 +39,7 @@ func New(cfg Config) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	g := &Gateway{log: cfg.Log, logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnAnswer, allowedNames: cfg.AllowedNames, draining: make(chan struct{})}
+	g := &Gateway{log: cfg.Log, logger: cfg.Logger, access: cfg.Access, onResponse: cfg.OnResponse, allowedNames: cfg.AllowedNames, draining: make(chan struct{})}
 	if g.metrics, err = newMetrics(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}

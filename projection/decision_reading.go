@@ -34,14 +34,14 @@ func VerdictOf(payload []byte) event.Verdict {
 	return ""
 }
 
-// Question is what an interrupt shows to a person.
-type Question struct {
+// Interrupt is what an interrupt shows to a person.
+type Interrupt struct {
 	Interrupt []byte // its JSON
 	Call      Call   // that it names, if any
 }
 
 // Equals reports whether two interrupts ask the same. It ignores the id of the call and the time of expiry, which differ each time.
-func (q Question) Equals(other Question) bool {
+func (q Interrupt) Equals(other Interrupt) bool {
 	differs := func(field string) bool {
 		a, b := scan.Field(q.Interrupt, field), scan.Field(other.Interrupt, field)
 		return string(a) != string(b) && !rawjson.Equal(a, b)
@@ -50,4 +50,4 @@ func (q Question) Equals(other Question) bool {
 }
 
 // HasCallOf reports whether two interrupts are about the same tool and arguments.
-func (q Question) HasCallOf(other Question) bool { return sameCall(q.Call, other.Call) }
+func (q Interrupt) HasCallOf(other Interrupt) bool { return sameCall(q.Call, other.Call) }

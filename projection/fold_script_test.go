@@ -64,9 +64,9 @@ func view(t *testing.T, name string, rs []event.Record) []byte {
 		values = []any{projection.CallOfEvent(transcript, id), projection.CallWithID(transcript, id)}
 	case "interrupts": // of the last event
 		for _, i := range gjson.GetBytes(last, "outcome.interrupts").Array() {
-			asked := []event.Interrupt{{InterruptID: i.Get("id").Str, Interrupt: []byte(i.Raw)}}
-			projection.NameInterrupts(transcript, asked)
-			values = append(values, asked[0].Interrupt)
+			raised := []event.Interrupt{{InterruptID: i.Get("id").Str, Interrupt: []byte(i.Raw)}}
+			projection.NameInterrupts(transcript, raised)
+			values = append(values, raised[0].Interrupt)
 		}
 	case "reading":
 		reading := projection.NewReading(1)

@@ -18,8 +18,8 @@ func TestPagesMakeTheHistory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var runs [][]event.Record
 		for range rapid.IntRange(1, 5).Draw(t, "runs") {
-			asked := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"More"}`)}
-			runs = append(runs, []event.Record{asked}, foldtest.AnyRun(t))
+			prompt := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"More"}`)}
+			runs = append(runs, []event.Record{prompt}, foldtest.AnyRun(t))
 		}
 		history := ListHistory(foldThread(KindTranscript, slices.Concat(runs...)))
 		var all []*chat.Message

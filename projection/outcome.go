@@ -91,8 +91,8 @@ func (c *callFacts) setResult(kind resultKind, isCorrection bool) {
 	}
 }
 
-// ask records what an interrupt about the call says.
-func (c *callFacts) ask(role subjectRole) {
+// raise records what an interrupt about the call says.
+func (c *callFacts) raise(role subjectRole) {
 	c.keepCutOff()
 	c.needsApproval = c.needsApproval || role != subjectOfInput && role != subjectEnclosing
 	c.isAdvisory = c.isAdvisory || role == subjectOfLabel

@@ -36,7 +36,7 @@ func calls(id, name, arguments string) string {
 	return fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":%q,"delta":%q}`, id, name, arguments)
 }
 
-func asks(call, fields string) string {
+func raises(call, fields string) string {
 	return fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","toolCallId":%q,%s}]}}`, call, fields)
 }
 
@@ -53,14 +53,14 @@ func reviews(named string, arguments ...string) string {
 	for _, args := range arguments {
 		actions = append(actions, `{"name":"refund","args":`+args+`}`)
 	}
-	return asks(named, fmt.Sprintf(`%s,"message":%q`, asInput, `{"action_requests":[`+strings.Join(actions, ",")+`],"review_configs":[]}`))
+	return raises(named, fmt.Sprintf(`%s,"message":%q`, asInput, `{"action_requests":[`+strings.Join(actions, ",")+`],"review_configs":[]}`))
 }
 
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
 	var (
 		refund  = calls("c", "refund", `{"euros":5}`)
-		asked   = asks("c", asApproval)
+		raised  = raises("c", asApproval)
 		paid    = gives("c", "paid", "")
 		broken  = gives("c", "broken", `"failed":true`)
 		denial  = gives("c", "no", `"denied":true`)
@@ -85,39 +85,39 @@ func TestOutcomes(t *testing.T) {
 		"TanStack AI denies":         {[]string{gives("c", "no", `"tanstack":{"state":"output-error","toolResultOutcome":"denied"}`)}, "denied"},
 		"middleware drops the mark":  {[]string{gives("c", `{"status":"interrupted","reason":"host_lost"}`, "")}, "interrupted"},
 		"a correction":               {[]string{paid, broken}, "failed"},
-		"undecided":                  {[]string{asked, nextRun, runFails}, "waiting"},
-		"approved, and at work":      {[]string{asked, decides(yes)}, "open"},
-		"approved, without result":   {[]string{asked, decides(yes), finishes}, "interrupted"},
-		"approved, and cut off":      {[]string{asked, decides(yes), cutOff}, "interrupted"},
-		"cut off, then denied":       {[]string{asked, decides(yes), runFails, decides(no), denial, finishes}, "interrupted"},
-		"paid, then denied":          {[]string{asked, decides(yes), paid, runFails, decides(no), denial, finishes}, "succeeded"},
-		"failed, then denied":        {[]string{asked, decides(yes), broken, runFails, decides(no), denial, finishes}, "failed"},
-		"failed, then cut off":       {[]string{asked, decides(yes), broken, runFails, decides(yes), cutOff, runFails}, "interrupted"},
-		"denied, without result":     {[]string{asked, decides(no), finishes}, "denied"},
-		"denied, with a plain text":  {[]string{asked, decides(no), broken, finishes}, "denied"},
-		"denied, and told later":     {[]string{asked, decides(no), finishes, nextRun, paid}, "denied"},
-		"denied, and made anew":      {[]string{asked, decides(no), finishes, nextRun, refund, paid}, "succeeded"},
-		"denied, then at work":       {[]string{asked, decides(no), denial, runFails, decides(yes)}, "open"},
-		"denied, then paid":          {[]string{asked, decides(no), paid, runFails, decides(yes), paid}, "succeeded"},
-		"made anew, and denied late": {[]string{asked, nextRun, refund, cutOff, runFails, decides(no)}, "interrupted"},
-		"the request is cancelled":   {[]string{asked, decides(`"cancelled"`), finishes}, "denied"},
-		"not answered":               {[]string{asked, nextRun, cutOff, finishes}, "denied"},
-		"withheld after a denial":    {[]string{asked, decides(no), gives("c", projection.WithheldResult, `"failed":true`)}, "succeeded"},
-		"unclear, and run":           {[]string{asked, decides(`"resolved","payload":"no"`), paid}, "succeeded"},
-		"unclear, and not run":       {[]string{asked, decides(`"resolved","payload":"no"`), denial, finishes}, "denied"},
-		"expects an approval":        {[]string{asks("c", asInput+`,"metadata":{"runlog.expects":"approval"}`), decides(no), paid}, "denied"},
-		"labelled, and denied":       {[]string{asks("c", `"reason":"approval"`), decides(no)}, "denied"},
-		"labelled, and goes on":      {[]string{asks("c", `"reason":"approval"`), decides(no), paid}, "succeeded"},
-		"an input is no approval":    {[]string{asks("c", asInput), decides(no), paid}, "succeeded"},
-		"an input is not answered":   {[]string{asks("c", asInput), nextRun, cutOff}, "interrupted"},
-		"an input is cancelled":      {[]string{asks("c", asInput), decides(`"cancelled"`), finishes}, "interrupted"},
-		"a second input":             {[]string{asks("c", asInput), decides(`"resolved","payload":"red"`), asks("c", asInput)}, "waiting"},
-		"a loop obeys a plain no":    {[]string{asks("c", asInput), decides(no), finishes}, "denied"},
-		"beside an approval":         {[]string{other, asked}, "waiting open"},
-		"beside a cut-off approval":  {[]string{other, asked, decides(yes), runFails}, "interrupted interrupted"},
-		"the interrupt's id returns": {[]string{asked, nextRun, other, asks("d", asApproval), decides(yes), gives("d", "paid", "")}, "denied succeeded"},
+		"undecided":                  {[]string{raised, nextRun, runFails}, "waiting"},
+		"approved, and at work":      {[]string{raised, decides(yes)}, "open"},
+		"approved, without result":   {[]string{raised, decides(yes), finishes}, "interrupted"},
+		"approved, and cut off":      {[]string{raised, decides(yes), cutOff}, "interrupted"},
+		"cut off, then denied":       {[]string{raised, decides(yes), runFails, decides(no), denial, finishes}, "interrupted"},
+		"paid, then denied":          {[]string{raised, decides(yes), paid, runFails, decides(no), denial, finishes}, "succeeded"},
+		"failed, then denied":        {[]string{raised, decides(yes), broken, runFails, decides(no), denial, finishes}, "failed"},
+		"failed, then cut off":       {[]string{raised, decides(yes), broken, runFails, decides(yes), cutOff, runFails}, "interrupted"},
+		"denied, without result":     {[]string{raised, decides(no), finishes}, "denied"},
+		"denied, with a plain text":  {[]string{raised, decides(no), broken, finishes}, "denied"},
+		"denied, and told later":     {[]string{raised, decides(no), finishes, nextRun, paid}, "denied"},
+		"denied, and made anew":      {[]string{raised, decides(no), finishes, nextRun, refund, paid}, "succeeded"},
+		"denied, then at work":       {[]string{raised, decides(no), denial, runFails, decides(yes)}, "open"},
+		"denied, then paid":          {[]string{raised, decides(no), paid, runFails, decides(yes), paid}, "succeeded"},
+		"made anew, and denied late": {[]string{raised, nextRun, refund, cutOff, runFails, decides(no)}, "interrupted"},
+		"the request is cancelled":   {[]string{raised, decides(`"cancelled"`), finishes}, "denied"},
+		"not answered":               {[]string{raised, nextRun, cutOff, finishes}, "denied"},
+		"withheld after a denial":    {[]string{raised, decides(no), gives("c", projection.WithheldResult, `"failed":true`)}, "succeeded"},
+		"unclear, and run":           {[]string{raised, decides(`"resolved","payload":"no"`), paid}, "succeeded"},
+		"unclear, and not run":       {[]string{raised, decides(`"resolved","payload":"no"`), denial, finishes}, "denied"},
+		"expects an approval":        {[]string{raises("c", asInput+`,"metadata":{"runlog.expects":"approval"}`), decides(no), paid}, "denied"},
+		"labelled, and denied":       {[]string{raises("c", `"reason":"approval"`), decides(no)}, "denied"},
+		"labelled, and goes on":      {[]string{raises("c", `"reason":"approval"`), decides(no), paid}, "succeeded"},
+		"an input is no approval":    {[]string{raises("c", asInput), decides(no), paid}, "succeeded"},
+		"an input is not answered":   {[]string{raises("c", asInput), nextRun, cutOff}, "interrupted"},
+		"an input is cancelled":      {[]string{raises("c", asInput), decides(`"cancelled"`), finishes}, "interrupted"},
+		"a second input":             {[]string{raises("c", asInput), decides(`"resolved","payload":"red"`), raises("c", asInput)}, "waiting"},
+		"a loop obeys a plain no":    {[]string{raises("c", asInput), decides(no), finishes}, "denied"},
+		"beside an approval":         {[]string{other, raised}, "waiting open"},
+		"beside a cut-off approval":  {[]string{other, raised, decides(yes), runFails}, "interrupted interrupted"},
+		"the interrupt's id returns": {[]string{raised, nextRun, other, raises("d", asApproval), decides(yes), gives("d", "paid", "")}, "denied succeeded"},
 		"the call's id returns":      {[]string{runFails, nextRun, calls("c", "weather", "{}"), paid}, "interrupted succeeded"},
-		"it returns while waiting":   {[]string{asked, nextRun, calls("c", "weather", "{}"), paid}, "denied succeeded"},
+		"it returns while waiting":   {[]string{raised, nextRun, calls("c", "weather", "{}"), paid}, "denied succeeded"},
 		"a review of both": {
 			[]string{other, reviews("c", `{"euros":5}`, `{"euros":9e2}`), decides(verdict("reject", "edit")), broken, gives("d", "paid", "")}, "denied succeeded",
 		},
@@ -194,7 +194,7 @@ func FuzzReviews(f *testing.F) {
 		}
 		var events []json.RawMessage
 		for _, raw := range []string{
-			nextRun, calls("c", "refund", "{}"), asks("c", asInput+`,"message":`+jsonbytes.Quote(message)), decides(`"resolved","payload":` + payload), finishes,
+			nextRun, calls("c", "refund", "{}"), raises("c", asInput+`,"message":`+jsonbytes.Quote(message)), decides(`"resolved","payload":` + payload), finishes,
 		} {
 			events = append(events, json.RawMessage(raw))
 		}

@@ -111,7 +111,7 @@ func (t *outcomeTracker[K]) beginRun(decisions []decision) (decided []K) {
 		}
 		for _, s := range r.subjects {
 			c, v := t.facts(s.call), d.verdictFor(s.role, s.position)
-			c.ask(s.role)
+			c.raise(s.role)
 			c.decide(v)
 			c.isExpected = true
 			t.inRun, decided = append(t.inRun, attendedCall[K]{call: s.call, verdict: v}), append(decided, s.call)
@@ -250,7 +250,7 @@ func (t *outcomeTracker[K]) raise(run string, raised []raisedInterrupt[K], still
 		put(&t.requests, raised[i].interrupt, r)
 		for _, s := range r.subjects {
 			c := t.facts(s.call)
-			c.ask(s.role)
+			c.raise(s.role)
 			c.waits, c.isExpected, c.verdict = true, true, noVerdict
 		}
 	}

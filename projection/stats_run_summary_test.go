@@ -68,9 +68,9 @@ func TestSumsOfStoredRuns(t *testing.T) {
 	var thread ThreadSummary
 	var counts CountsDecoder
 	stats := NewStatistics()
-	for _, question := range []string{"first", "second"} {
-		run := tallyOf(step, step, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"`+question+`"}`,
-			`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_START","toolCallId":"`+question+`","toolCallName":"f"}`,
+	for _, userMessage := range []string{"first", "second"} {
+		run := tallyOf(step, step, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"`+userMessage+`"}`,
+			`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_START","toolCallId":"`+userMessage+`","toolCallName":"f"}`,
 			`{"type":"TOOL_CALL_RESULT","toolCallId":"c","metadata":{"interrupted":true}}`)
 		stored, err := counts.Decode(run.EncodeCounts())
 		if err != nil || !stored.Waits() || len(stored.Bill.Items) != 2 {
@@ -125,11 +125,11 @@ func TestLateResults(t *testing.T) {
 func TestLateResultsHaveTheDurationOfTheirStep(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"%s","toolCallName":"%s","delta":"{}"}`
 	const result = `{"type":"TOOL_CALL_RESULT","messageId":"%[1]s-result","toolCallId":"%[1]s","content":""}`
-	answer := tallyOf(fmt.Sprintf(result, "no"), fmt.Sprintf(result, "a/b"),
+	resumed := tallyOf(fmt.Sprintf(result, "no"), fmt.Sprintf(result, "a/b"),
 		`{"type":"RAW","source":"runlog.record","event":{"step":"tool:a%2Fb#1","result":"text","tookMs":300}}`,
 		`{"type":"RAW","source":"runlog.record","event":{"step":"model:no#1","tookMs":1}}`,
 		`{"type":"RAW","source":"other","event":{"step":"tool:no#1","tookMs":1}}`)
-	stored, err := new(CountsDecoder).Decode(answer.EncodeCounts())
+	stored, err := new(CountsDecoder).Decode(resumed.EncodeCounts())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,22 +28,22 @@ func TestIndexesMatchTheMessages(t *testing.T) {
 
 // describe returns the positions to which the links and indexes of a conversation point.
 func describe(c *conversation) map[string]int {
-	places := map[*entry]int{nil: -1}
+	positions := map[*entry]int{nil: -1}
 	for e := c.head; e != nil; e = e.next {
-		places[e] = len(places)
+		positions[e] = len(positions)
 	}
-	d := map[string]int{"len": c.len, "tail": places[c.tail]}
+	d := map[string]int{"len": c.len, "tail": positions[c.tail]}
 	for e := c.head; e != nil; e = e.next {
-		d[fmt.Sprint("before ", places[e])] = places[e.prev]
+		d[fmt.Sprint("before ", positions[e])] = positions[e.prev]
 		if e.sequence != nil {
-			d[fmt.Sprint("run of ", places[e])] = places[e.sequence.last]
+			d[fmt.Sprint("run of ", positions[e])] = positions[e.sequence.last]
 		}
 	}
 	for id, e := range c.byID {
-		d["message "+id] = places[e]
+		d["message "+id] = positions[e]
 	}
 	for id, ref := range c.calls {
-		d["call "+id] = places[ref.owner]
+		d["call "+id] = positions[ref.owner]
 	}
 	return d
 }

@@ -47,8 +47,8 @@ type resultPairing struct {
 	lastReply int // the index of the assistant's last message, or -1
 
 	owners map[string]int // the index of the newest message so far that has a call, by the call's id
-	// unanswered has the calls of such a message whose results have not come yet, by [pairingID].
-	unanswered map[string][]listedCall
+	// withoutResult has the calls of such a message whose results have not come yet, by [pairingID].
+	withoutResult map[string][]listedCall
 	// lastResults has the index of the last result after lastReply, by [pairingID].
 	lastResults map[string]int
 }
@@ -73,19 +73,19 @@ func newResultPairing(ids *uniqueIDs, list []listedMessage) resultPairing {
 func (p *resultPairing) addCalls(at int, calls []listedCall) {
 	for _, id := range p.list[at].calls {
 		put(&p.owners, string(jsonbytes.KeyBytes(id)), at)
-		delete(p.unanswered, pairingID(p.ids, id))
+		delete(p.withoutResult, pairingID(p.ids, id))
 	}
 	for _, c := range calls {
 		if id := pairingID(p.ids, c.id); pairsInOrder(p.ids, id) {
 			c.owner = at
-			put(&p.unanswered, id, append(p.unanswered[id], c))
+			put(&p.withoutResult, id, append(p.withoutResult[id], c))
 		}
 	}
 }
 
 // keepOnly forgets the calls whose ids are not in listedCalls: see [idRewriter.forgetEarlierCalls].
 func (p *resultPairing) keepOnly(listedCalls map[string]string) {
-	maps.DeleteFunc(p.unanswered, func(id string, _ []listedCall) bool { return listedCalls[id] == "" })
+	maps.DeleteFunc(p.withoutResult, func(id string, _ []listedCall) bool { return listedCalls[id] == "" })
 }
 
 // next returns the call that the message at an index answers by its position, if any. Call it once for each message, in order.
@@ -95,9 +95,9 @@ func (p *resultPairing) next(at int) listedCall {
 		return listedCall{}
 	}
 	named, id := string(jsonbytes.KeyBytes(resultOf)), pairingID(p.ids, resultOf)
-	for i, c := range p.unanswered[id] {
+	for i, c := range p.withoutResult[id] {
 		if named == id || named == c.uniqueID {
-			p.unanswered[id] = p.unanswered[id][i+1:]
+			p.withoutResult[id] = p.withoutResult[id][i+1:]
 			return c
 		}
 	}

@@ -75,16 +75,16 @@ func TestResultsForReusedIDs(t *testing.T) {
 	result := func(id, content string) string {
 		return `{"type":"TOOL_CALL_RESULT","toolCallId":"` + id + `","messageId":"r` + content + `","content":"` + content + `"}`
 	}
-	asks := append(append([]string{}, call...), `{"type":"RUN_FINISHED"}`)
+	calls := append(append([]string{}, call...), `{"type":"RUN_FINISHED"}`)
 	first := append(append([]string{}, call...), result("c", "1"), `{"type":"RUN_FINISHED"}`)
 	for _, id := range []string{"c", "c--r2"} {
 		byEvent := []string{`{"type":"RUN_STARTED"}`, result(id, "2")}
 		byInput := []string{`{"type":"RUN_STARTED","input":{"messages":[{"id":"r2","role":"tool","toolCallId":"` + id + `","content":"2"}]}}`}
 		for _, last := range [][]string{byEvent, byInput} {
-			if got, want := heard(1, first, asks, last), "c: r1:1→c c--r2: r2:2→c--r2"; got != want {
+			if got, want := heard(1, first, calls, last), "c: r1:1→c c--r2: r2:2→c--r2"; got != want {
 				t.Errorf("%s:\n got %s\nwant %s", last, got, want)
 			}
-			if got, want := heard(2, asks, last), "c: r2:2→c"; got != want {
+			if got, want := heard(2, calls, last), "c: r2:2→c"; got != want {
 				t.Errorf("after a purge, %s:\n got %s\nwant %s", last, got, want)
 			}
 		}

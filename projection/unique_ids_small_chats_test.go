@@ -93,7 +93,7 @@ func checkMessages(got, history []chatMessage) error {
 		err = errors.New("an id is not unique")
 	} else if !slices.EqualFunc(got, history, equalWithoutIDs) {
 		err = fmt.Errorf("it must have the messages %s", chatJSON(history))
-	} else if !answersInOrder(got, calls) {
+	} else if !resultsInOrder(got, calls) {
 		err = errors.New("a result belongs to another call")
 	}
 	if err != nil {
@@ -107,7 +107,7 @@ func equalWithoutIDs(a, b chatMessage) bool {
 	return a.role == b.role && a.content == b.content && slices.EqualFunc(a.calls, b.calls, equalArguments)
 }
 
-func answersInOrder(messages []chatMessage, calls []chatCall) bool {
+func resultsInOrder(messages []chatMessage, calls []chatCall) bool {
 	for i, result := range resultsIn(messages) {
 		if result.resultOf != calls[i].id {
 			return false

@@ -12,10 +12,10 @@ import (
 func exampleConversations() map[string]conversation.Conversation {
 	type text = conversation.Text
 	examples := map[string]conversation.Conversation{"every feature": {
-		Question: text{"Oslo or Rome?"},
+		UserMessage: text{"Oslo or Rome?"},
 		Turns: []conversation.Turn{{
 			Reasoning: text{"That depends ", "on the weather."},
-			Answer:    text{`One moment \ud83d`, `\ude00`},
+			Reply:     text{`One moment \ud83d`, `\ude00`},
 			Calls: []conversation.Call{
 				{Arguments: text{`{\"city\":`, `\"Os`, `lo\"}`}, Result: text{"rain"}},
 				{Arguments: text{`{\"city\":\"Rome\"}`}, Result: text{"sun"}}, // starts second, and ends first
@@ -23,7 +23,7 @@ func exampleConversations() map[string]conversation.Conversation {
 			Snapshot: text{"a trip"},
 			Note:     text{"compared"},
 		}, {
-			Answer:  text{"Go to ", "Rome."},
+			Reply:   text{"Go to ", "Rome."},
 			Chunked: true,
 			Note:    text{"decided"},
 		}},
@@ -35,7 +35,7 @@ func exampleConversations() map[string]conversation.Conversation {
 	examples["every habit"] = withHabits
 	for _, ending := range conversation.Endings {
 		examples[string(ending)] = conversation.Conversation{
-			Question: text{"Hi"}, Turns: []conversation.Turn{{Answer: text{"Hello"}}}, Ending: ending,
+			UserMessage: text{"Hi"}, Turns: []conversation.Turn{{Reply: text{"Hello"}}}, Ending: ending,
 		}
 	}
 	return examples
@@ -44,17 +44,17 @@ func exampleConversations() map[string]conversation.Conversation {
 // conversations shrinks towards a run with only a start and an end.
 var conversations = rapid.Custom(func(t *rapid.T) conversation.Conversation {
 	return conversation.Conversation{
-		Turns:    rapid.SliceOfN(conversationTurns, 0, 2).Draw(t, "turns"),
-		Ending:   rapid.SampledFrom(conversation.Endings).Draw(t, "ending"),
-		Question: textsOf(1).Draw(t, "question"),
-		Server:   rapid.Make[conversation.Server]().Draw(t, "server"),
+		Turns:       rapid.SliceOfN(conversationTurns, 0, 2).Draw(t, "turns"),
+		Ending:      rapid.SampledFrom(conversation.Endings).Draw(t, "ending"),
+		UserMessage: textsOf(1).Draw(t, "question"),
+		Server:      rapid.Make[conversation.Server]().Draw(t, "server"),
 	}
 })
 
 var conversationTurns = rapid.Custom(func(t *rapid.T) conversation.Turn {
 	return conversation.Turn{
 		Reasoning: textsOf(2).Draw(t, "reasoning"),
-		Answer:    textsOf(3).Draw(t, "answer"),
+		Reply:     textsOf(3).Draw(t, "answer"),
 		Chunked:   rapid.Bool().Draw(t, "chunked"),
 		Calls:     rapid.SliceOfN(conversationCalls, 0, 3).Draw(t, "calls"),
 		Order:     rapid.SliceOfN(rapid.IntRange(0, 2), 0, 12).Draw(t, "order"),

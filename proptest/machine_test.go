@@ -96,8 +96,8 @@ func drawAcquire(t *rapid.T, m *model) command.AcquireLease {
 	return c
 }
 
-// answer returns a result in the form that the model uses.
-func answer(c command.Command, r command.Result) string {
+// modelResult returns a result in the form that the model uses.
+func modelResult(c command.Command, r command.Result) string {
 	if r.Refusal != nil {
 		if inv, ok := r.Refusal.(*event.InvalidEvent); ok {
 			return fmt.Sprint(inv.Code(), " ", inv.Index)
@@ -130,7 +130,7 @@ func (l *machineLaw) apply(t *rapid.T, c command.Command, want string) {
 	l.model.now++
 	results := l.m.Apply(&raft.Log{Index: l.index, Term: 1, Type: raft.LogCommand,
 		Data: command.AppendEntry(nil, command.Entry{Time: l.model.now, Commands: []command.Command{c}})}).([]command.Result)
-	if got := answer(c, results[0]); got != want {
+	if got := modelResult(c, results[0]); got != want {
 		t.Fatalf("%T: got %q (%v), want %q", c, got, results[0].Refusal, want)
 	}
 }

@@ -19,7 +19,7 @@ type model struct {
 }
 
 type modelRun struct {
-	lapsed    bool
+	expired   bool
 	thread    event.ThreadID
 	events    []string
 	epoch     event.Epoch
@@ -116,11 +116,11 @@ func (m *model) appendFirst(b *event.Batch) string {
 		return event.CodeProducerGap
 	}
 	r := m.newRun(event.ThreadID(b.Run), true)
-	answer := r.write(b)
-	if answer[:2] == "ok" {
+	got := r.write(b)
+	if got[:2] == "ok" {
 		m.add(b.Run, r)
 	}
-	return answer
+	return got
 }
 
 func (m *model) newRun(thread event.ThreadID, strict bool) *modelRun {
@@ -140,7 +140,7 @@ func (r *modelRun) write(b *event.Batch) string {
 			return fmt.Sprint(event.CodeInvalidEvent, " ", i)
 		}
 	}
-	r.lapsed = false // its holder continues
+	r.expired = false // its holder continues
 	first := event.Offset(len(r.events))
 	r.events = all
 	tail := event.Offset(len(r.events))
@@ -237,11 +237,11 @@ func (m *model) create(c *command.CreateRun) string {
 	return r.take(c.Holder)
 }
 
-func (r *modelRun) held() bool { return r.epoch > 0 && !r.lapsed && !r.lost }
+func (r *modelRun) held() bool { return r.epoch > 0 && !r.expired && !r.lost }
 
 func (r *modelRun) take(h event.HolderID) string {
 	r.epoch++
-	r.holder, r.lapsed = h, false
+	r.holder, r.expired = h, false
 	return fmt.Sprint("ok ", r.epoch)
 }
 
@@ -271,7 +271,7 @@ func (m *model) judge(id event.RunID, epoch event.Epoch, tail event.Offset, expi
 		return event.CodeStaleVerdict
 	}
 	if !expire {
-		r.lapsed = true
+		r.expired = true
 		return "ok"
 	}
 	r.lost = true

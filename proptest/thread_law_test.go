@@ -23,7 +23,7 @@ import (
 // creation, including deleted ones, and the state of each interrupt.
 type threadModel struct {
 	runs    []*threadModelRun
-	asked   map[string]*modelInterrupt
+	raised  map[string]*modelInterrupt
 	changes []string
 	now     event.Time
 }
@@ -34,33 +34,33 @@ type threadModelRun struct {
 	ended   bool
 	how     string // it has ended
 	deleted bool
-	answers []string
+	resumes []string
 }
 
 type modelInterrupt struct {
-	by, answerer event.RunID
-	cancelled    bool // by the cluster
+	by, resumer event.RunID
+	cancelled   bool // by the cluster
 }
 
-func (i *modelInterrupt) pending() bool { return i.answerer == "" && !i.cancelled }
+func (i *modelInterrupt) pending() bool { return i.resumer == "" && !i.cancelled }
 
 func (m *threadModel) tell(kind event.ChangeKind, r *threadModelRun) {
 	m.changes = append(m.changes, fmt.Sprint(kind, " ", r.id, " ", r.events))
 }
 
 // begin creates a run that decides on ids. It returns false if one of them is not pending.
-func (m *threadModel) begin(id event.RunID, answers []string) bool {
-	for _, a := range answers {
-		if i := m.asked[a]; i == nil || !i.pending() {
+func (m *threadModel) begin(id event.RunID, resumes []string) bool {
+	for _, a := range resumes {
+		if i := m.raised[a]; i == nil || !i.pending() {
 			return false
 		}
 	}
-	r := &threadModelRun{id: id, answers: answers}
+	r := &threadModelRun{id: id, resumes: resumes}
 	m.runs = append(m.runs, r)
 	m.tell(event.ChangeCreated, r)
 	r.events = 1
-	for _, a := range answers {
-		m.asked[a].answerer = id
+	for _, a := range resumes {
+		m.raised[a].resumer = id
 	}
 	return true
 }
@@ -74,11 +74,11 @@ func (m *threadModel) end(r *threadModelRun, how string) {
 	switch how {
 	case "i", "j":
 		kind = event.ChangeWaiting
-		m.asked[how] = &modelInterrupt{by: r.id}
+		m.raised[how] = &modelInterrupt{by: r.id}
 	case "fail":
-		for _, a := range r.answers {
-			if i := m.asked[a]; i != nil && i.answerer == r.id {
-				i.answerer = ""
+		for _, a := range r.resumes {
+			if i := m.raised[a]; i != nil && i.resumer == r.id {
+				i.resumer = ""
 			}
 		}
 	}
@@ -88,14 +88,14 @@ func (m *threadModel) end(r *threadModelRun, how string) {
 // delete removes a run with its interrupts, and cancels the interrupts that need it. It returns false if an open run
 // has the decision on one of those.
 func (m *threadModel) delete(r *threadModelRun) bool {
-	for _, i := range m.asked {
-		if i.answerer != "" && !m.runs[m.place(i.answerer)].ended && m.needs(i, r) {
+	for _, i := range m.raised {
+		if i.resumer != "" && !m.runs[m.position(i.resumer)].ended && m.needs(i, r) {
 			return false
 		}
 	}
-	for id, i := range m.asked {
+	for id, i := range m.raised {
 		if i.by == r.id {
-			delete(m.asked, id)
+			delete(m.raised, id)
 		} else if i.pending() && m.needs(i, r) {
 			i.cancelled = true
 		}
@@ -107,19 +107,19 @@ func (m *threadModel) delete(r *threadModelRun) bool {
 
 // needs reports whether a decision needs a run to learn that the tool of its interrupt may have run.
 func (m *threadModel) needs(i *modelInterrupt, r *threadModelRun) bool {
-	lostAnswer := func(r *threadModelRun) bool { return !r.deleted && r.how == "fail" && len(r.answers) > 0 }
+	lostDecision := func(r *threadModelRun) bool { return !r.deleted && r.how == "fail" && len(r.resumes) > 0 }
 	completed := func(r *threadModelRun) bool { return !r.deleted && r.how == "ok" }
-	switch at, asked := m.place(r.id), m.place(i.by); {
-	case at > asked:
-		return lostAnswer(r)
-	case at == asked:
-		return slices.ContainsFunc(m.runs[at:m.place(i.answerer)], lostAnswer)
+	switch at, raised := m.position(r.id), m.position(i.by); {
+	case at > raised:
+		return lostDecision(r)
+	case at == raised:
+		return slices.ContainsFunc(m.runs[at:m.position(i.resumer)], lostDecision)
 	default: // the interrupt can repeat an older one
-		return slices.ContainsFunc(m.runs[at:asked], lostAnswer) && !slices.ContainsFunc(m.runs[at:asked], completed)
+		return slices.ContainsFunc(m.runs[at:raised], lostDecision) && !slices.ContainsFunc(m.runs[at:raised], completed)
 	}
 }
 
-func (m *threadModel) place(id event.RunID) int {
+func (m *threadModel) position(id event.RunID) int {
 	return slices.IndexFunc(m.runs, func(r *threadModelRun) bool { return r.id == id })
 }
 
@@ -142,8 +142,8 @@ func (l *threadLaw) apply(t *rapid.T, commands ...command.Command) []command.Res
 func (l *threadLaw) begin(t *rapid.T) command.Command {
 	id := event.RunID(fmt.Sprint("r", len(l.log), "-", rapid.Uint16().Draw(t, "id")))
 	list := ""
-	answers := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"i", "j", "k"}), 0, 2, func(s string) string { return s }).Draw(t, "answers")
-	for n, a := range answers {
+	resumes := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"i", "j", "k"}), 0, 2, func(s string) string { return s }).Draw(t, "answers")
+	for n, a := range resumes {
 		if n > 0 {
 			list += ","
 		}
@@ -160,14 +160,14 @@ func (l *threadLaw) beginTwo(t *rapid.T) {
 	}
 	for n, r := range l.apply(t, a, b) { // the second command sees the result of the first
 		b := []command.Command{a, b}[n].(*command.Append)
-		var answers []string
+		var resumes []string
 		for _, d := range []*event.Dialogue{b.Events[0].Header.Dialogue} {
 			for i := 0; d != nil && i < len(d.Decisions); i++ {
-				answers = append(answers, d.Decisions[i].InterruptID)
+				resumes = append(resumes, d.Decisions[i].InterruptID)
 			}
 		}
-		if want := l.model.begin(b.Run, answers); want != (r.Refusal == nil) {
-			t.Fatalf("%s answers %v: %v, want accepted %v", b.Run, answers, r.Refusal, want)
+		if want := l.model.begin(b.Run, resumes); want != (r.Refusal == nil) {
+			t.Fatalf("%s answers %v: %v, want accepted %v", b.Run, resumes, r.Refusal, want)
 		}
 	}
 }
@@ -237,12 +237,12 @@ func (l *threadLaw) check(t *rapid.T) {
 }
 
 func (l *threadLaw) checkInterrupts(t *rapid.T, got []event.Interrupt) {
-	if len(got) != len(l.model.asked) {
-		t.Fatalf("%+v, want %+v", got, l.model.asked)
+	if len(got) != len(l.model.raised) {
+		t.Fatalf("%+v, want %+v", got, l.model.raised)
 	}
 	for _, i := range got {
-		want := l.model.asked[i.InterruptID]
-		if want == nil || i.RunID != want.by || i.ByRunID != want.answerer || (i.Status == event.InterruptPending) != want.pending() {
+		want := l.model.raised[i.InterruptID]
+		if want == nil || i.RunID != want.by || i.ByRunID != want.resumer || (i.Status == event.InterruptPending) != want.pending() {
 			t.Fatalf("%+v, want %+v", i, want)
 		}
 	}
@@ -309,7 +309,7 @@ func TestThreadLaw(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		l := &threadLaw{m: memory(t), model: &threadModel{asked: map[string]*modelInterrupt{}}}
+		l := &threadLaw{m: memory(t), model: &threadModel{raised: map[string]*modelInterrupt{}}}
 		defer l.m.Close()
 		l.apply(t, command.RaiseLevel{Level: event.LevelCurrent})
 		t.Repeat(map[string]func(*rapid.T){

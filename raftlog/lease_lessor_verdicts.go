@@ -127,7 +127,7 @@ func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ..
 	if l.servedTerm == lt { // otherwise the verdicts are from a leader term that the core no longer knows
 		l.updateCore() // tells the core what was applied since the last update
 		for _, v := range verdicts {
-			l.core.Answered(v, again)
+			l.core.Settled(v, again)
 		}
 	}
 	l.mu.Unlock()

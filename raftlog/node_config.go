@@ -103,9 +103,9 @@ type Config struct {
 	// OnTraced gets what other nodes send with [Node.ShareTraced]: which events a request with an OpenTelemetry trace has
 	// written. It can be nil, and must return at once.
 	OnTraced func(Traced)
-	// Answer handles the requests that nodes send with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after
+	// HandleRequest handles the requests that nodes send with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after
 	// Open has made the node, and can be called from several goroutines.
-	Answer func(ctx context.Context, request []byte) ([]byte, error)
+	HandleRequest func(ctx context.Context, request []byte) ([]byte, error)
 	// OnStopped is called by [Node.Close] after Raft has stopped. No entry is applied any more, and the state and
 	// [Node.AppliedLog] can still be read. It can be nil.
 	OnStopped func()

@@ -34,12 +34,12 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 	n.leaderTransfer = &leaderTransfer{
 		self: n.id, raft: n.raft, transport: n.network.Raft(), statusPoller: n.statusPoller, early: n.early, pauses: pauses, timeout: cfg.ElectionTimeout,
 	}
-	n.failover = &failover.Watch{Self: n.id, Raft: n.raft, Dial: n.network.DialPeer, Questions: n.requests, Logger: n.logger}
+	n.failover = &failover.Watch{Self: n.id, Raft: n.raft, Dial: n.network.DialPeer, Requests: n.requests, Logger: n.logger}
 	n.contact = &failover.Contact{
 		Self: n.id, Raft: n.raft, Clients: []*peer.Client{n.proposals, n.requests}, Period: max(cfg.HeartbeatTimeout, minContactPeriod),
 		Logger: n.logger,
 	}
-	n.succession = &failover.Succession{Contact: n.contact, Questions: n.requests, HandOver: n.leaderTransfer.transferTo, Logger: n.logger}
+	n.succession = &failover.Succession{Contact: n.contact, Requests: n.requests, HandOver: n.leaderTransfer.transferTo, Logger: n.logger}
 	if n.matching != nil {
 		// These need the layers of the real transport, which some tests leave out.
 		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign

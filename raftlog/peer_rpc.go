@@ -104,7 +104,7 @@ func (s *service) Transfer(_ *Empty, _ *Empty) error {
 	return s.n.leaderTransfer.transfer(context.Background())
 }
 
-// Question is a request for [Config.Answer], or its response. This package does not know the content.
+// Question is a request for [Config.HandleRequest], or its response. This package does not know the content.
 type Question struct {
 	Body      []byte
 	ForLeader bool
@@ -122,14 +122,14 @@ func (n *Node) Peers() (map[string]string, error) {
 	return peers, err
 }
 
-// Ask returns what [Config.Answer] returns on the node with the Raft address addr. That node need not be a member.
+// Ask returns what [Config.HandleRequest] returns on the node with the Raft address addr. That node need not be a member.
 func (n *Node) Ask(ctx context.Context, addr string, request []byte) ([]byte, error) {
 	var reply Question
 	err := n.requests.Ask(ctx, raft.ServerAddress(addr), "Answer", &Question{Body: request}, &reply)
 	return reply.Body, err
 }
 
-// AskLeader returns what [Config.Answer] returns on the leader, which can be this node. After an error it asks again, until
+// AskLeader returns what [Config.HandleRequest] returns on the leader, which can be this node. After an error it asks again, until
 // ctx ends or up to Config.HoldFor, and then returns [ErrUnavailable].
 func (n *Node) AskLeader(ctx context.Context, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HoldFor)
@@ -168,10 +168,10 @@ func (s *service) handleRequest(ctx context.Context, q *Question) ([]byte, error
 	switch {
 	case q.ForLeader && s.n.leadership.leaderTerm.Load() == nil:
 		return nil, errNotReady
-	case s.n.cfg.Answer == nil:
+	case s.n.cfg.HandleRequest == nil:
 		return nil, errors.New("this node serves no such requests")
 	}
-	return s.n.cfg.Answer(ctx, q.Body)
+	return s.n.cfg.HandleRequest(ctx, q.Body)
 }
 
 // Traced says that these events were written by a request that belongs to a trace. It is not stored: only nodes that run

@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/event/command"
 )
 
-// Answer is the result of one append of [Node.AppendAll].
-type Answer struct {
+// AppendResult is the result of one append of [Node.AppendAll].
+type AppendResult struct {
 	At     int // the position of the append
 	Result command.Result
 	Err    error // one of the errors of [Node.Propose]
@@ -23,15 +23,15 @@ type Answer struct {
 // deliver is called until each append has its result, also from several goroutines at a time. Then AppendAll returns, and
 // keeps no reference to appends. Several appends must fit into one entry ([command.MaxEntryCommands], [command.MaxEntryBytes],
 // [command.MaxEntryCost]). A single one can be larger.
-func (n *Node) AppendAll(ctx context.Context, appends []*command.Append, deliver func([]Answer)) {
+func (n *Node) AppendAll(ctx context.Context, appends []*command.Append, deliver func([]AppendResult)) {
 	n.committer.appendAll(ctx, appends, deliver)
 }
 
 // appendAll implements [Node.AppendAll]. All appends are sent together. Those that must be sent again are then retried one by
 // one, as if each had been proposed alone.
-func (c *committer) appendAll(ctx context.Context, appends []*command.Append, deliver func([]Answer)) {
+func (c *committer) appendAll(ctx context.Context, appends []*command.Append, deliver func([]AppendResult)) {
 	if _, err := c.admitAppends(appends...); err != nil {
-		results := make([]Answer, len(appends))
+		results := make([]AppendResult, len(appends))
 		for i := range results {
 			results[i] = c.countResult(i, command.Result{}, err)
 		}
@@ -50,7 +50,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*command.Append, de
 	outcomes := c.sendAll(ctx, encoded)
 	// Deliver the final outcomes at once. A temporary rejection, as by an overloaded leader, is final here: the caller gets it.
 	// again gets the positions of the appends that need a retry.
-	results, finishedBytes := make([]Answer, 0, len(encoded)), 0
+	results, finishedBytes := make([]AppendResult, 0, len(encoded)), 0
 	var again []int
 	for i, o := range outcomes {
 		if o.err == nil || rejectedForNow(o.err) {
@@ -74,20 +74,20 @@ func (c *committer) appendAll(ctx context.Context, appends []*command.Append, de
 			for _, i := range run {
 				r, err := c.resume(ctx, appends[i], encoded[i], outcomes[i], until)
 				finished(1, appendSize(appends[i]))
-				deliver([]Answer{c.countResult(i, r, err)})
+				deliver([]AppendResult{c.countResult(i, r, err)})
 			}
 		})
 	}
 	retries.Wait()
 }
 
-// countResult counts the result of the append at position i in the metrics, logs an unknown outcome, and returns the Answer.
-func (c *committer) countResult(i int, r command.Result, err error) Answer {
+// countResult counts the result of the append at position i in the metrics, logs an unknown outcome, and returns the AppendResult.
+func (c *committer) countResult(i int, r command.Result, err error) AppendResult {
 	c.metrics.outcome(outcomeName(r, err))
 	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no response
 		c.unknownOutcomeLog.record(err)
 	}
-	return Answer{i, r, err}
+	return AppendResult{i, r, err}
 }
 
 // sendAll makes the first attempt for all commands. It returns errNotAppended for all of them if there is no leader.

@@ -15,11 +15,11 @@ import (
 )
 
 // appendAll returns the results in the order of the appends.
-func appendAll(t *testing.T, n *Node, appends ...*command.Append) []Answer {
+func appendAll(t *testing.T, n *Node, appends ...*command.Append) []AppendResult {
 	t.Helper()
 	var mu sync.Mutex
-	results, seen := make([]Answer, len(appends)), 0
-	n.AppendAll(t.Context(), appends, func(some []Answer) {
+	results, seen := make([]AppendResult, len(appends)), 0
+	n.AppendAll(t.Context(), appends, func(some []AppendResult) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, a := range some {
@@ -96,7 +96,7 @@ func TestAppendAllDeliversResultsWithoutAdmission(t *testing.T) {
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 3 }, func(t *testing.T, c *cluster) {
 		node := c.nodes[c.leader()]
 		called := 0
-		node.AppendAll(t.Context(), numbered(3, func(a *command.Append, _ int) *command.Append { return a }), func(results []Answer) {
+		node.AppendAll(t.Context(), numbered(3, func(a *command.Append, _ int) *command.Append { return a }), func(results []AppendResult) {
 			called += len(results)
 			for _, a := range appendAll(t, node.Node, numbered(3, func(a *command.Append, _ int) *command.Append { return a })...) {
 				if a.Err != nil {

@@ -56,7 +56,7 @@ func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 			before, _ := leader.guard.Growth.Counted()
 			r, err := c.nodes[i].Propose(t.Context(), appendOf(run, large))
 			results := appendAll(t, c.nodes[i].Node, appendOf(run, "1"), appendOf(run, large, other), appendOf(run, "2"))
-			for _, a := range append(results, Answer{Result: r, Err: err}) {
+			for _, a := range append(results, AppendResult{Result: r, Err: err}) {
 				var l raft.Log
 				if err := errors.Join(a.Err, leader.guard.GetLog(a.Result.Index, &l)); err != nil || len(l.Data) > 1000 {
 					t.Errorf("an entry of %d bytes: %v", len(l.Data), err)

@@ -149,7 +149,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		Logger:           n.throttled,
 		Registerer:       registry,
 		Fatal:            n.fail,
-		Answer:           n.archive.Answer, // handles the requests that the archives of other nodes send
+		HandleRequest:    n.archive.HandleRequest, // handles the requests that the archives of other nodes send
 		OnStopped:        n.archive.FinishBackup,
 	}
 	if n.disk != nil {

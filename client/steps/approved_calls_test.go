@@ -65,9 +65,9 @@ type refundShop struct {
 }
 
 func (s *refundShop) startJobOrEdit() {
-	asked := &tab{interruptID: "refund", euros: len(s.tabs) + 1}
+	raised := &tab{interruptID: "refund", euros: len(s.tabs) + 1}
 	if !s.reusesIDs {
-		asked.interruptID = fmt.Sprint("refund-", asked.euros)
+		raised.interruptID = fmt.Sprint("refund-", raised.euros)
 	}
 	// "reject" does not make a job an edit.
 	n := client.NewRun{NewBranch: true, OnBusy: []string{"", "reject"}[s.chance.IntN(2)]}
@@ -77,23 +77,23 @@ func (s *refundShop) startJobOrEdit() {
 	}
 	h := must(s.begin(n, map[string]any{}))
 	err := steps.Run(s.Context(), h, func(ctx context.Context) error {
-		callID := fmt.Sprint("call-", asked.euros)
+		callID := fmt.Sprint("call-", raised.euros)
 		must(steps.Do(ctx, "model", func(_ context.Context, step *steps.Step) (any, error) {
-			step.ToolCall(callID, "refund", map[string]int{"euros": asked.euros})
+			step.ToolCall(callID, "refund", map[string]int{"euros": raised.euros})
 			return nil, nil
 		}))
-		return steps.Interrupt(ctx, steps.Question{ID: asked.interruptID, ToolCallID: callID, Expects: "approval"})
+		return steps.Interrupt(ctx, steps.Question{ID: raised.interruptID, ToolCallID: callID, Expects: "approval"})
 	})
 	if err != nil {
 		s.Fatal(err)
 	}
 	for _, old := range s.tabs {
-		old.isClosed = old.isClosed || old.interruptID == asked.interruptID
+		old.isClosed = old.isClosed || old.interruptID == raised.interruptID
 		old.isEditedAway = old.isEditedAway || isEdit
 	}
-	asked.askedBy = h.Run().RunID
-	s.tabs = append(s.tabs, asked)
-	s.Logf("asks %+v, edit: %t", *asked, isEdit)
+	raised.askedBy = h.Run().RunID
+	s.tabs = append(s.tabs, raised)
+	s.Logf("asks %+v, edit: %t", *raised, isEdit)
 }
 
 func (s *refundShop) begin(n client.NewRun, input map[string]any) (*client.Handle, error) {
@@ -140,15 +140,15 @@ func (s *refundShop) pay(ctx context.Context, failsLater bool) error {
 	if err != nil {
 		return err
 	}
-	for _, asked := range history.Interrupts {
-		callID := gjson.GetBytes(asked.Interrupt, "toolCallId").Str
+	for _, raised := range history.Interrupts {
+		callID := gjson.GetBytes(raised.Interrupt, "toolCallId").Str
 		hasResult := slices.ContainsFunc(history.Messages, func(m client.Message) bool { return m.ToolCallID == callID })
-		if asked.ToolCall == nil || hasResult || gjson.GetBytes(asked.Response, "approved").Type != gjson.True {
+		if raised.ToolCall == nil || hasResult || gjson.GetBytes(raised.Response, "approved").Type != gjson.True {
 			continue
 		}
-		euros := gjson.GetBytes(asked.Response, "editedArgs.euros")
+		euros := gjson.GetBytes(raised.Response, "editedArgs.euros")
 		if !euros.Exists() {
-			euros = gjson.Get(asked.ToolCall.Arguments, "euros")
+			euros = gjson.Get(raised.ToolCall.Arguments, "euros")
 		}
 		must(steps.Tool(ctx, callID, func(context.Context, *steps.Step) (string, error) {
 			s.paid = append(s.paid, int(euros.Int()))

@@ -30,7 +30,7 @@ func (s *stage) warningsOf(thread event.ThreadID, agent steps.Agent) string {
 
 func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 	tier.Long(t)
-	asking := func(about string) steps.Agent {
+	raising := func(about string) steps.Agent {
 		return func(ctx context.Context, run event.Run) error {
 			if strings.HasSuffix(string(run.RunID), "-1") {
 				call(ctx, "made")
@@ -43,7 +43,7 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 			agent steps.Agent
 			says  string
 		}{
-			"unknown": {asking("other"), "toolCallId=other"}, "made": {asking("made"), ""},
+			"unknown": {raising("other"), "toolCallId=other"}, "made": {raising("made"), ""},
 		} {
 			if log := s.warningsOf(thread, c.agent); strings.Count(log, "\n") != min(len(c.says), 1) || !strings.Contains(log, c.says) {
 				s.Errorf("%s: the log is %q", thread, log)

@@ -26,15 +26,15 @@ func TestDrainEndsOnTimeBesideSilentNodes(t *testing.T) {
 					if !silent.Load() {
 						used.Store(r.URL.Host)
 					}
-					answer, err := send(r)
+					response, err := send(r)
 					if silent.Load() && (all || r.URL.Host == used.Load()) {
 						if err == nil {
-							answer.Body.Close()
+							response.Body.Close()
 						}
 						<-r.Context().Done()
 						return nil, r.Context().Err()
 					}
-					return answer, err
+					return response, err
 				})
 				drain, began := make(chan struct{}), make(chan struct{})
 				v := s.serve(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: 2 * time.Second}}, func(ctx context.Context, _ event.Run) error {
@@ -91,11 +91,11 @@ func TestServeSaysThatItLeaves(t *testing.T) {
 	onStage(t, func(s *stage) {
 		var leaves []string
 		s.handle("/v1/claims", func(r *http.Request, send sender) (*http.Response, error) {
-			answer, err := send(r)
-			if err == nil && answer.StatusCode == http.StatusOK {
+			response, err := send(r)
+			if err == nil && response.StatusCode == http.StatusOK {
 				leaves = append(leaves, r.URL.Query().Get("leaves"))
 			}
-			return answer, err
+			return response, err
 		})
 		s.wantServed(s.serve(steps.Host{Idle: time.Second}, doNothing))
 		if got := slices.Compact(leaves); !slices.Equal(got, []string{"", "true"}) {

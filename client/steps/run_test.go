@@ -139,7 +139,7 @@ func TestOwnEndIsNotAnError(t *testing.T) {
 
 func TestInterruptsAndHistory(t *testing.T) {
 	onStage(t, func(s *stage) {
-		ask := func(id event.RunID, newBranch bool, resume string) *client.Handle {
+		interrupt := func(id event.RunID, newBranch bool, resume string) *client.Handle {
 			s.run = id
 			input := fmt.Sprintf(`{"messages":[{"id":"q-%s","role":"user","content":"question %s"}]%s}`, id, id, resume)
 			return must(s.client.Start(s.Context(), client.NewRun{RunID: id, ThreadID: "t", Holder: "h", NewBranch: newBranch, Input: []byte(input), TakeoverMs: new(int64(60_000))}))
@@ -158,7 +158,7 @@ func TestInterruptsAndHistory(t *testing.T) {
 				return nil
 			}
 		}
-		asking := func(ctx context.Context) {
+		raising := func(ctx context.Context) {
 			must(steps.Do(ctx, "outer", func(ctx context.Context, _ *steps.Step) (int, error) {
 				return steps.Do(ctx, "inner", func(ctx context.Context, s *steps.Step) (int, error) {
 					s.Text("May I?")
@@ -166,15 +166,15 @@ func TestInterruptsAndHistory(t *testing.T) {
 				})
 			}))
 		}
-		_ = steps.Run(s.Context(), ask("a", false, ""), func(ctx context.Context) error { asking(ctx); return s.replace(ctx) })
-		s.host(nil, func(ctx context.Context) error { asking(ctx); return history("user: question a")(ctx) })
+		_ = steps.Run(s.Context(), interrupt("a", false, ""), func(ctx context.Context) error { raising(ctx); return s.replace(ctx) })
+		s.host(nil, func(ctx context.Context) error { raising(ctx); return history("user: question a")(ctx) })
 		if run := s.state(); run.Status != event.StatusWaiting || string(run.Outcome) != `{"interrupts":[{"id":"ok","reason":"input_required"}],"type":"interrupt"}` {
 			s.Fatalf("%s, %s", run.Status, run.Outcome)
 		}
 		err := errors.Join(
-			steps.Run(s.Context(), ask("b", false, `,"resume":[{"interruptId":"ok","status":"resolved","payload":true}]`),
+			steps.Run(s.Context(), interrupt("b", false, `,"resume":[{"interruptId":"ok","status":"resolved","payload":true}]`),
 				history("user: question a", "assistant: May I?", "user: question b", "ok resolved true")),
-			steps.Run(s.Context(), ask("c", true, ""), history("user: question c")))
+			steps.Run(s.Context(), interrupt("c", true, ""), history("user: question c")))
 		if err != nil {
 			s.Error(err)
 		}

@@ -93,14 +93,14 @@ func TestATypedAgentWarnsOfADeletedFirstRun(t *testing.T) {
 			}
 			return log.String()
 		}
-		const answer = `{"resume":[{"interruptId":"ok","status":"resolved"}]}`
-		if got := turn("first", `{"From":2}`) + turn("second", answer); got != "" {
+		const decision = `{"resume":[{"interruptId":"ok","status":"resolved"}]}`
+		if got := turn("first", `{"From":2}`) + turn("second", decision); got != "" {
 			s.Errorf("with the first run, the host logs %q", got)
 		}
 		if err := s.client.DeleteRun(s.Context(), "first"); err != nil {
 			s.Fatal(err)
 		}
-		if got := turn("third", answer); !strings.Contains(got, client.ErrNoFirstInput.Error()) {
+		if got := turn("third", decision); !strings.Contains(got, client.ErrNoFirstInput.Error()) {
 			s.Errorf("without it, the host logs %q", got)
 		}
 	})

@@ -58,17 +58,17 @@ func (c *interruptsDecideCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	asker, err := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest})
+	interrupted, err := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest})
 	if err != nil {
 		return err
 	}
 	switch {
-	case !asker.Ended:
+	case !interrupted.Ended:
 		return errors.New("nothing was decided: the run has not ended, so it has no interrupts yet")
-	case asker.Status != event.StatusWaiting:
-		return fmt.Errorf("nothing was decided: the run has ended without interrupts. Its status is %s", asker.Status)
+	case interrupted.Status != event.StatusWaiting:
+		return fmt.Errorf("nothing was decided: the run has ended without interrupts. Its status is %s", interrupted.Status)
 	}
-	interrupts, err := interruptsOf(ctx, cl, &asker, cli.Latest)
+	interrupts, err := interruptsOf(ctx, cl, &interrupted, cli.Latest)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *interruptsDecideCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	run, err := cl.CreateRun(ctx, client.NewRun{ThreadID: asker.ThreadID, Input: input, TakeoverMs: new(c.Takeover.Milliseconds())})
+	run, err := cl.CreateRun(ctx, client.NewRun{ThreadID: interrupted.ThreadID, Input: input, TakeoverMs: new(c.Takeover.Milliseconds())})
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return fmt.Errorf("%w. You can repeat the command, because only one decision counts", err)

@@ -33,9 +33,9 @@ type Dispatch struct {
 	Caller event.RunID
 	// NewestChild is the order of creation of the last run that this one has called, or 0.
 	NewestChild uint64
-	// NewestAsker is set while the run is queued. It is the stream id of the newest run that had a pending interrupt when this
+	// NewestInterrupted is set while the run is queued. It is the stream id of the newest run that had a pending interrupt when this
 	// run was created. When this run gets its turn, the interrupts of newer runs are cancelled.
-	NewestAsker [16]byte
+	NewestInterrupted [16]byte
 	// Hosted says that a host has acquired the run after its creation, and has written the first event. Such a run belongs to
 	// that host, and no claim gets it.
 	Hosted bool

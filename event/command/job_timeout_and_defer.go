@@ -14,9 +14,9 @@ type Ending struct {
 	// Work is set if the run resumes an interrupt or is a retry. It is the run with which this chain of resumes and retries
 	// began. The runs of a chain share their children.
 	Work event.RunID
-	// Asks says that the run is a child, and has pending interrupts. The first of them expires at ExpiresAt, or never if that is 0.
-	Asks      bool
-	ExpiresAt event.Time
+	// Interrupted says that the run is a child, and has pending interrupts. The first of them expires at ExpiresAt, or never if that is 0.
+	Interrupted bool
+	ExpiresAt   event.Time
 	// DeferOn is set for a deferred child, and for the runs that continue it. The child starts if its caller ends with one of
 	// these statuses. CallerStatus is the status with which the caller has ended, and empty before that.
 	DeferOn      event.StatusSet

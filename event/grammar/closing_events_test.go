@@ -19,7 +19,7 @@ func TestClosersAreAccepted(t *testing.T) {
 		used := map[IDHash]bool{}
 		rules := Rules{Strict: true, Run: "r", Thread: "t", Used: func(h IDHash) bool { return used[h] }}
 		p := Progress{}
-		calls, answered := map[string]bool{}, map[string]bool{}
+		calls, hasResult := map[string]bool{}, map[string]bool{}
 		take := func(e event.Event) bool {
 			w := NewWalk(p, rules)
 			if w.Take(&e.Header) != "" {
@@ -35,7 +35,7 @@ func TestClosersAreAccepted(t *testing.T) {
 					calls[e.Header.ID] = true
 				}
 			case event.TypeToolCallResult:
-				answered[e.Header.ID] = true
+				hasResult[e.Header.ID] = true
 			}
 			return true
 		}
@@ -71,7 +71,7 @@ func TestClosersAreAccepted(t *testing.T) {
 			}
 		}
 		for id := range calls {
-			if !answered[id] {
+			if !hasResult[id] {
 				t.Fatalf("call %q has no result", id)
 			}
 		}

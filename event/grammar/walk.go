@@ -234,7 +234,7 @@ func (w *Walk) open(s Span) string {
 	if len(w.Spans) >= MaxOpenSpans || w.openBytes()+len(s.ID)+len(s.Lane) > maxOpenIDBytes {
 		return fmt.Sprintf("over %d ids (or %d bytes of them) would be open at once", MaxOpenSpans, maxOpenIDBytes)
 	}
-	// Answered says that a tool call has its result before its END. The run can have a result with this id already, which was for
+	// HasResult says that a tool call has its result before its END. The run can have a result with this id already, which was for
 	// a call in an earlier run. Without Reuse, that result counts for the new call. With Reuse, these are two different calls.
 	s.HasResult = s.Kind == SpanToolCall && w.rules.Strict && !w.rules.Reuse && w.used(hashID(spanResult, s.ID))
 	w.add(s)

@@ -25,7 +25,7 @@ func TestExpiresAt(t *testing.T) {
 
 // If the decisions are unambiguous, the cluster checks the same ones that a host in Go reads. Its parser ignores the case of names, and
 // keeps the last of two fields.
-func FuzzPlainAnswers(f *testing.F) {
+func FuzzPlainDecisions(f *testing.F) {
 	const yes = `{"interruptId":"q","status":"resolved"}`
 	for _, input := range []string{
 		`{"resume":[` + yes + `]}`, `{"resume":[],"resume":[` + yes + `]}`, `{"Resume":[` + yes + `]}`, `{"re\u0073ume":[` + yes + `]}`, `{"resume":null}`,

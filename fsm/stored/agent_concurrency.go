@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event/slots"
 )
 
-// An agent can have a concurrency: the most runs that it may have on hosts. Package places counts these slots. This file
-// keeps that count current for the open runs, and shows readers which runs wait for a slot. In names, a "place" is a slot. A
+// An agent can have a concurrency: the most runs that it may have on hosts. Package slots counts these slots. This file
+// keeps that count current for the open runs, and shows readers which runs wait for a slot. A
 // [slots.Gate] decides from the count and the agents' settings whether a ready run may get a host.
 
 // slotState returns how an open run counts in the concurrency of its agent.
@@ -53,7 +53,7 @@ func (e *OpenRun) admitted(gate *slots.Gate) bool {
 // ShowConcurrency corrects v, the view of a run that readers get. If v says that the run waits for a host, but its agent has no
 // slot for it, v then says that it waits for a limit. v can be nil.
 func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *command.Agents) {
-	if !MayLackAPlace(v, agents) {
+	if !MayLackASlot(v, agents) {
 		return
 	}
 	gate := o.slots.Gate(agents)
@@ -70,8 +70,8 @@ func (o *OpenRuns) ShowConcurrency(v *event.Run, agents *command.Agents) {
 	}
 }
 
-// MayLackAPlace reports whether a run may be waiting for a slot, so that [OpenRuns.ShowConcurrency] can change its view.
-func MayLackAPlace(v *event.Run, agents *command.Agents) bool {
+// MayLackASlot reports whether a run may be waiting for a slot, so that [OpenRuns.ShowConcurrency] can change its view.
+func MayLackASlot(v *event.Run, agents *command.Agents) bool {
 	return v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && agents.Of(v.Agent).Concurrency > 0
 }
 

@@ -10,7 +10,7 @@ import (
 
 // A run can "call" a child run. Each call has its own thread, whose id is that of the caller's thread with a suffix. So the calls
 // form a tree of threads. This file tracks that tree, and the deferred children, which start only after their caller has ended.
-// An "asker" is a child that has ended with an interrupt that is still pending.
+// A child is "interrupted" if it has ended with an interrupt that is still pending.
 //
 // In the dispatch of a deferred child, Await.Caller is set while it waits for its caller's end, and DeferOn has the statuses that
 // start it. Such children clean up after their callers, so they are also called "cleanups".
@@ -32,8 +32,8 @@ func (l *LiveCalls) Below(thread event.ThreadID) []event.ThreadID {
 	return slices.Sorted(maps.Keys(l.below[thread]))
 }
 
-// Askers returns the runs of a call's thread that have pending interrupts. The result is never changed in place.
-func (l *LiveCalls) Askers(thread event.ThreadID) []StreamID { return l.interrupted[thread] }
+// InterruptedRuns returns the runs of a call's thread that have pending interrupts. The result is never changed in place.
+func (l *LiveCalls) InterruptedRuns(thread event.ThreadID) []StreamID { return l.interrupted[thread] }
 
 // count adds by to the number of live children in a call's thread, and in all calls above it.
 func (l *LiveCalls) count(thread event.ThreadID, by int) {
@@ -69,14 +69,14 @@ func (l *LiveCalls) setInterrupted(r *Run, pending bool) {
 	}
 }
 
-// ChangeAsker records an ended child whose pending interrupts or whose deadline have changed.
-func (o *OpenRuns) ChangeAsker(r *Run) {
-	o.Calls.setInterrupted(r, r.Asks())
+// ChangeInterrupted records an ended child whose pending interrupts or whose deadline have changed.
+func (o *OpenRuns) ChangeInterrupted(r *Run) {
+	o.Calls.setInterrupted(r, r.Interrupted())
 	o.Timeouts.update(r)
 }
 
-// ForgetAsker removes a deleted run from the children with pending interrupts.
-func (o *OpenRuns) ForgetAsker(r *Run) {
+// ForgetInterrupted removes a deleted run from the children with pending interrupts.
+func (o *OpenRuns) ForgetInterrupted(r *Run) {
 	o.Calls.setInterrupted(r, false)
 	o.Timeouts.forget(r.SID)
 }

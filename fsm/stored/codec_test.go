@@ -65,7 +65,7 @@ func recode(p *packer, key, value []byte) ([]byte, error) {
 		return encoded(decodeLink(value))((*Link).Encode)
 	case keyThreadHead:
 		if len(key) > 17 {
-			at, err := decodePlaced(value)
+			at, err := decodeOccupant(value)
 			return at.encode(), err
 		}
 		t, err := decodeThread(value)

@@ -100,8 +100,8 @@ func (o *OpenRuns) Reached(thread event.ThreadID, limit event.Limit) bool {
 	return g != nil && g.usedSlots() >= limit.Max
 }
 
-// PlaceAfterYield decides whether a run that has given up its slot gets it back now, or must wait for it.
-func (o *OpenRuns) PlaceAfterYield(r *Run) command.SlotState {
+// SlotAfterYield decides whether a run that has given up its slot gets it back now, or must wait for it.
+func (o *OpenRuns) SlotAfterYield(r *Run) command.SlotState {
 	limit := r.Dispatch.Limit
 	// The run has a slot already, or one is free. Unlike in usedSlots, the runs that want theirs back do not count here.
 	if r.Dispatch.SlotWith(r.Lease) == command.SlotTaken || o.limits[limit.In(r.Thread)].hosted[command.SlotTaken] < limit.Max {

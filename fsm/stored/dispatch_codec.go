@@ -17,14 +17,14 @@ import (
 //   - Limit: key str, max uvarint
 //   - StartAt: varint
 //   - Await: until varint; u8 (0 nothing, 1 a message, 2 the end of a retry); calls flag
-//   - Place, its concurrency slot: u8. 0 taken; 1 yielded, while it only waits for children; 2 wanted back; 3 left, because
+//   - Slot, its concurrency slot: u8. 0 taken; 1 yielded, while it only waits for children; 2 wanted back; 3 left, because
 //     its lease has expired while it had no slot
 //   - TakenBy, the run whose inbox has taken its messages: str
 //   - Caller: str
 //   - NewestChild, the [StreamID.Order] of its newest child: uvarint
 //   - Turn, its state in the thread's queue: u8. 0 its turn has come, or it was never queued; 1 queued; 2 skipped, as after a
 //     cancel in the queue; 3 it has ended without work, and the retry of an earlier run has passed it
-//   - NewestAsker, only if it is queued: the stream id of the newest run that had a pending interrupt when this run was created
+//   - NewestInterrupted, only if it is queued: the stream id of the newest run that had a pending interrupt when this run was created
 //   - Hosted, whether its first event was written under a later lease: flag
 //   - TakenOver, by a claim after a host's death: u8 (0 no, 1 yes, 2 yes with counts). The counts are more fields of
 //     [command.Suspicion]: LateDeaths, Owed and Streak.Deaths, uvarint each, and Streak.Last, the time of the last takeover, varint
@@ -44,7 +44,7 @@ func encodeDispatch(e *Encoder, d *command.Dispatch) {
 	e.Uvarint(d.NewestChild)
 	e.Byte(byte(d.Turn))
 	if d.Turn == command.TurnQueued {
-		e.Raw(d.NewestAsker[:])
+		e.Raw(d.NewestInterrupted[:])
 	}
 	e.Flag(d.Hosted)
 	encodeTakeover(e, d)
@@ -66,7 +66,7 @@ func decodeDispatch(d *Decoder) *command.Dispatch {
 	}
 	switch v.Turn {
 	case command.TurnQueued:
-		copy(v.NewestAsker[:], d.Take(16))
+		copy(v.NewestInterrupted[:], d.Take(16))
 	case command.TurnCome, command.TurnSkipped, command.TurnPassed:
 	default:
 		d.Fail()

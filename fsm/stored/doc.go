@@ -47,6 +47,5 @@
 //	sealed   a value with its checksum
 //	mark     a key that records pending work, or the progress of an index
 //	Doomed   deleted, with keys that the background sweep must still remove
-//	Place    the position of a run in its thread. An [command.SlotState] is a concurrency slot
 //	Prove    to verify against stored counts and checksums
 package stored

@@ -228,12 +228,12 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 			w.Put(parentKey(r.Parent, s), nil)
 		}
 	}
-	// KeyOpenRun lists the open runs, and the ended children with pending interrupts (r.Asks). A run that was created and has ended
+	// KeyOpenRun lists the open runs, and the ended children with pending interrupts (r.Interrupted). A run that was created and has ended
 	// within this overlay never had that key, so nothing needs deleting.
-	switch live := !r.Ended() || r.Asks(); {
-	case live && c&(ChangeCreated|ChangeAsks) != 0:
+	switch live := !r.Ended() || r.Interrupted(); {
+	case live && c&(ChangeCreated|ChangeInterrupted) != 0:
 		w.Put(LogKey(KeyOpenRun, s), nil)
-	case !live && c&ChangeCreated == 0 && c&(ChangeEnded|ChangeAsks) != 0:
+	case !live && c&ChangeCreated == 0 && c&(ChangeEnded|ChangeInterrupted) != 0:
 		w.del(LogKey(KeyOpenRun, s))
 	}
 	if c&ChangeEnded != 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A deleted run leaves two tombstones: one under its id, and one at its position in its thread (its [Place]). After
+// A deleted run leaves two tombstones: one under its id, and one at its position in its thread (its [Position]). After
 // [event.Retention.ForgetAfterMs], the cluster removes ("forgets") them, so that the id can be used again.
 //
 // A new run with an old id must have none of the old run's epochs, or an old host could write to it. So the cluster counts
@@ -50,14 +50,14 @@ func (m *Meta) beginCycle() {
 	m.Forgetting.Cycle, m.Forgetting.CycleBegan = m.Forgetting.Cycle+1, m.Now
 }
 
-// DuePlaces returns how many positions at the beginning of a thread can be forgotten at m.Now. It reads at most most positions,
+// DuePositions returns how many positions at the beginning of a thread can be forgotten at m.Now. It reads at most most positions,
 // from t.First, the first that is not forgotten.
 //
 // The last expired tombstone stays, unless the whole thread goes. It tells a reader whose cursor points there whether it has
 // missed events. So if three tombstones have expired and a run follows them, two are due.
 //
 // next is when to ask again: m.Now if the search has stopped at its limit, and [Never] if time alone makes no further one due.
-func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Placed, error)) (due int, next event.Time, err error) {
+func (m *Meta) DuePositions(t *ThreadHead, most int, read func(event.Ordinal) (Occupant, error)) (due int, next event.Time, err error) {
 	expired := 0
 	for ; t.First+event.Ordinal(expired) < t.Next; expired++ {
 		if expired == most {

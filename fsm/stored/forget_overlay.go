@@ -29,7 +29,7 @@ func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
 // Those from head.First up to before head.Next are left.
 func ForgetPositions(o *Overlay, thread Fingerprint, head ThreadHead, positions int) {
 	for range positions {
-		o.remove(positionKey(Place{thread, head.First}))
+		o.remove(positionKey(Position{thread, head.First}))
 		head.First++
 	}
 	if head.First == head.Next {

@@ -108,7 +108,7 @@ func requireEmpty(txn *badger.Txn) error {
 }
 
 // loadOpenRuns reads the runs under [KeyOpenRun]. That list also has the ended children with a pending interrupt, because a
-// cancel or a timeout must still reach them. The code calls such a child an "asker".
+// cancel or a timeout must still reach them.
 func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 	opt := badger.DefaultIteratorOptions
 	opt.Prefix, opt.PrefetchValues = []byte{KeyOpenRun}, false
@@ -128,8 +128,8 @@ func (res *Resident) loadOpenRuns(txn *badger.Txn) error {
 		}
 		if r := (&Run{Head: h}); !r.Ended() {
 			res.OpenRuns.Add(r)
-		} else if r.Asks() {
-			res.OpenRuns.ChangeAsker(r)
+		} else if r.Interrupted() {
+			res.OpenRuns.ChangeInterrupted(r)
 		}
 	}
 	// t.At.Time is the thread's last activity, so far only by its open runs. The end of another of its runs can be later, and

@@ -207,7 +207,7 @@ func (p *integrityChecker) thread(hash Fingerprint, value []byte) error {
 		return err
 	}
 	for n := t.First; n < t.Next; n++ {
-		if _, err := GetPlace(p.txn, Place{hash, n}); err != nil {
+		if _, err := GetOccupant(p.txn, Position{hash, n}); err != nil {
 			return err
 		}
 		if err := p.read(positionBytes); err != nil {

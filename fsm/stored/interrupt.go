@@ -16,18 +16,18 @@ type Interrupt struct {
 	ID     string
 	Status event.InterruptStatus
 
-	// The interrupted run, which has "asked".
-	Asked   event.RunID
-	AskedBy StreamID
-	AskedAt event.Offset     // of its RUN_FINISHED
-	Index   uint64           // in that event's list of interrupts
-	Terms   interrupts.Terms // until when, by whom and how it can be resumed
-	Call    string           // the id of the tool call to decide on, if any. Stored from command.LevelConversations on
+	// The interrupted run.
+	RaisingRun event.RunID
+	RaisedBy   StreamID
+	RaisedAt   event.Offset     // of its RUN_FINISHED
+	Index      uint64           // in that event's list of interrupts
+	Terms      interrupts.Terms // until when, by whom and how it can be resumed
+	Call       string           // the id of the tool call to decide on, if any. Stored from command.LevelConversations on
 
-	// The run that has brought the decision, the "answer". These fields apply only to an interrupt that is not pending.
-	Answerer event.RunID
-	Answered StreamID     // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
-	AnswerAt event.Offset // of its RUN_STARTED
+	// The run that has brought the decision. These fields apply only to an interrupt that is not pending.
+	ResumingRun event.RunID
+	ResumedBy   StreamID     // zero if no event has the decision: the cluster has cancelled the interrupt for a queued run
+	ResumedAt   event.Offset // of its RUN_STARTED
 	// Normally, an interrupt opens again if the run that has resumed it does not succeed. Stays says that this one stays closed,
 	// for example because that run's cleanup has begun, or because it was cancelled together with its interrupts. The tool may
 	// have run.
@@ -42,9 +42,9 @@ type Interrupt struct {
 	// Pinned says that the decision of ApprovedBy also names the interrupted run that it is for. So the approval must not count
 	// if another run raises an interrupt with this id.
 	Pinned bool
-	// FormerAsker is the newest of the runs that had raised an interrupt with this id before. If runs overlap, a newer run can
-	// end first. So FormerAsker can be newer than AskedBy.
-	FormerAsker StreamID
+	// FormerlyRaisedBy is the newest of the runs that had raised an interrupt with this id before. If runs overlap, a newer run can
+	// end first. So FormerlyRaisedBy can be newer than RaisedBy.
+	FormerlyRaisedBy StreamID
 }
 
 // InterruptKey names an interrupt: its id counts within its thread.

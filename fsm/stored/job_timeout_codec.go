@@ -23,7 +23,7 @@ func hasEnding(d *command.Dispatch) bool {
 //   - Timeout and CallTimeout: the length in ms and the end, varint each
 //   - Stop, what has stopped the run: u8 (0 nothing, 1 caller, 2 timeout, 3 expiry)
 //   - Work, the first run of its resumes and retries: str
-//   - Asks, it is a child with pending interrupts: flag; ExpiresAt, their first expiry: varint
+//   - Interrupted, it is a child with pending interrupts: flag; ExpiresAt, their first expiry: varint
 //   - DeferOn, the caller's statuses on which a deferred child starts: statuses
 //   - Await.Caller, it waits for the end of its caller: flag; CallerStatus: u8
 //   - Cleanups, the deferred children that its failure or cancel has started: uvarint
@@ -35,7 +35,7 @@ func encodeEnding(e *Encoder, d *command.Dispatch) {
 	}
 	e.Byte(byte(d.Stop))
 	e.Text(string(d.Work))
-	e.Flag(d.Asks)
+	e.Flag(d.Interrupted)
 	e.Varint(int64(d.ExpiresAt))
 	e.Byte(byte(d.DeferOn))
 	e.Flag(d.Await.Caller)
@@ -52,7 +52,7 @@ func decodeEnding(d *Decoder, v *command.Dispatch) {
 	if v.Stop = event.Stop(d.Byte()); v.Stop > event.StopExpiry {
 		d.Fail()
 	}
-	v.Work, v.Asks, v.ExpiresAt = event.RunID(d.Text()), d.Flag(), event.Time(d.Varint())
+	v.Work, v.Interrupted, v.ExpiresAt = event.RunID(d.Text()), d.Flag(), event.Time(d.Varint())
 	v.DeferOn, v.Await.Caller = event.StatusSet(d.Byte()), d.Flag()
 	if status := readEnum(d, Statuses); status != event.StatusRunning {
 		v.CallerStatus = status
@@ -71,12 +71,12 @@ func (h *Head) Caller() event.RunID {
 // Work returns the run with which the chain of resumes and retries began. For most runs, this is the run itself.
 func (h *Head) Work() event.RunID { return cmp.Or(h.Dispatch.OrZero().Work, h.First(), h.ID) }
 
-// Asks reports whether the run is a child with pending interrupts.
-func (h *Head) Asks() bool { return h.Dispatch != nil && h.Dispatch.Asks }
+// Interrupted reports whether the run is a child with pending interrupts.
+func (h *Head) Interrupted() bool { return h.Dispatch != nil && h.Dispatch.Interrupted }
 
-// Unanswered reports whether the run is a child that has ended with an interrupt and got no decision in time, so that its call has
+// Undecided reports whether the run is a child that has ended with an interrupt and got no decision in time, so that its call has
 // failed.
-func (h *Head) Unanswered() bool {
+func (h *Head) Undecided() bool {
 	return h.Status == event.StatusWaiting && h.Dispatch != nil && (h.Dispatch.Stop == event.StopTimeout || h.Dispatch.Stop == event.StopExpiry)
 }
 
@@ -88,9 +88,9 @@ func (h *Head) Deadline() (event.Time, event.Stop) {
 	case h.Status == event.StatusRunning && !h.CancelRequested:
 		return d.FirstTimeout().At, event.StopTimeout
 	// A child that waits for a decision has the expiry of its first interrupt, or the timeout of its call if that is earlier.
-	case d.Asks && d.ExpiresAt != 0 && (d.CallTimeout.At == 0 || d.ExpiresAt < d.CallTimeout.At):
+	case d.Interrupted && d.ExpiresAt != 0 && (d.CallTimeout.At == 0 || d.ExpiresAt < d.CallTimeout.At):
 		return d.ExpiresAt, event.StopExpiry
-	case d.Asks:
+	case d.Interrupted:
 		return d.CallTimeout.At, event.StopTimeout
 	}
 	return 0, event.StopNone

@@ -27,7 +27,7 @@ type indexedNames struct {
 }
 
 func openForNames(t *testing.T) *Store {
-	store, err := OpenStore(Placement{InMemory: true, Log: slog.New(slog.DiscardHandler)})
+	store, err := OpenStore(Location{InMemory: true, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func (x *indexedNames) toggle(t failer, ids ...string) {
 			write(key)
 		}
 		for n := range 1 + 2*badgerdb.StepsPerSeek*strings.Count(id, "-7") { // some threads are so long that their positions are skipped
-			write(positionKey(Place{Thread: FingerprintOf(id), Ordinal: event.Ordinal(n)}))
+			write(positionKey(Position{Thread: FingerprintOf(id), Ordinal: event.Ordinal(n)}))
 		}
 	}
 	next, err := x.After(o, x.txn)

@@ -40,7 +40,7 @@ const namePurged = 2
 //
 // Layout: sid, 16 bytes; u8: 0 in use, 1 deleted, 2 purged by retention; DeletedAt varint, only if it is not 0.
 //
-// The deleted run's position in its thread ([Placed]) stores the same DeletedAt. thread_head.go has that layout.
+// The deleted run's position in its thread ([Occupant]) stores the same DeletedAt. thread_head.go has that layout.
 func encodeName(n NameEntry) []byte {
 	var e Encoder
 	e.Raw(n.SID[:])

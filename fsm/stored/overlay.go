@@ -69,8 +69,8 @@ const (
 	ChangeMetadata
 	ChangeEnded
 	changeDeleted
-	ChangeRetained // how long it is kept
-	ChangeAsks     // whether an ended child has pending interrupts
+	ChangeRetained    // how long it is kept
+	ChangeInterrupted // whether an ended child has pending interrupts
 )
 
 // NewOverlay returns an overlay without changes.

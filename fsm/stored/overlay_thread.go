@@ -3,13 +3,13 @@ package stored
 import "github.com/runlog/runlog/event"
 
 // threadOverlay is the part of an [Overlay] with the changes of threads that are not on disk yet: their heads, the positions
-// ("places") of their runs, and their interrupts. This file records these changes, and writes them in a flush.
+// of their runs, and their interrupts. This file records these changes, and writes them in a flush.
 type threadOverlay struct {
 	Threads map[event.ThreadID]*ThreadChange
 	// Heads has the heads of Threads. It also has those that only [ForgetPositions] has changed, whose threads' ids may be unknown.
 	// The zero head means that the thread is forgotten.
 	Heads      map[Fingerprint]*ThreadHead
-	Places     map[Place]Placed
+	Positions  map[Position]Occupant
 	Interrupts map[Fingerprint]map[Fingerprint]*Interrupt // by thread and id; nil: forgotten
 }
 
@@ -17,19 +17,19 @@ func newThreadOverlay() threadOverlay {
 	return threadOverlay{
 		Threads:    make(map[event.ThreadID]*ThreadChange),
 		Heads:      make(map[Fingerprint]*ThreadHead),
-		Places:     make(map[Place]Placed),
+		Positions:  make(map[Position]Occupant),
 		Interrupts: make(map[Fingerprint]map[Fingerprint]*Interrupt),
 	}
 }
 
 // SetSlot records what is at a run's position in its thread: the run, or its tombstone.
-func (o *Overlay) SetSlot(r *Run, p Placed) {
+func (o *Overlay) SetSlot(r *Run, p Occupant) {
 	o.Grow(48) // an estimate of the bytes that this adds to the flush
 	if p.Gone() {
 		p.DeletedAt = o.Meta.tombstoneTime()
 	}
-	at := Place{FingerprintOf(r.Thread), r.Ordinal}
-	o.Places[at] = p
+	at := Position{FingerprintOf(r.Thread), r.Ordinal}
+	o.Positions[at] = p
 	// If this overlay has forgotten an earlier thread with the same id, the flush must not delete the new position.
 	delete(o.removed, string(positionKey(at)))
 }
@@ -73,7 +73,7 @@ func (w *Writer) threads(o *Overlay) {
 			w.relabel(keyThreadLabel, fp, []byte(id), labelSource{metadata: []byte(t.WasMetadata)}, labelSource{metadata: []byte(t.Metadata)})
 		}
 	}
-	for at, p := range o.Places {
+	for at, p := range o.Positions {
 		w.Put(positionKey(at), p.encode())
 	}
 	for thread, of := range o.Interrupts {

@@ -9,9 +9,9 @@ import (
 // An open run can take the messages of the runs that are queued behind it in its thread. Those runs are its inbox.
 
 // fitsInbox reports whether another run could take the messages of this one. A run that has a parent or resumes an interrupt
-// (Answers counts those) has a meaning only as a turn of its own.
+// (Resumes counts those) has a meaning only as a turn of its own.
 func (h *Head) fitsInbox() bool {
-	return h.Parent == "" && h.Answers == 0 && h.Bytes <= event.MaxInboxBytes
+	return h.Parent == "" && h.Resumes == 0 && h.Bytes <= event.MaxInboxBytes
 }
 
 // Inbox returns the queued runs whose messages the open run sid, the taker, can take at the time now, the oldest first. A run

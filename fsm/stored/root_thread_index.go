@@ -50,7 +50,7 @@ func (w *Writer) writeRootThreads(txn *badger.Txn, o *Overlay) error {
 		}
 		is := t.Live > 0 && !children[id] // Live counts the thread's runs
 		// children knows only the runs of the overlay. If the thread's newest run is older, read it from Badger.
-		if _, newestInOverlay := o.Places[Place{fp, t.Next - 1}]; is && !newestInOverlay {
+		if _, newestInOverlay := o.Positions[Position{fp, t.Next - 1}]; is && !newestInOverlay {
 			isChild, err := isStoredChild(txn, &t.ThreadHead)
 			if err != nil {
 				return err
@@ -96,8 +96,8 @@ func isStoredChild(txn *badger.Txn, t *ThreadHead) (bool, error) {
 	if !childrun.IsCallThread(t.ID) {
 		return false, nil // the id does not have the form of a child's thread
 	}
-	// A Place is a position in a thread. The last one names the newest run, unless that run is deleted (Gone).
-	p, err := GetPlace(txn, Place{FingerprintOf(t.ID), t.Next - 1})
+	// The last position of a thread names the newest run, unless that run is deleted (Gone).
+	p, err := GetOccupant(txn, Position{FingerprintOf(t.ID), t.Next - 1})
 	if err != nil || p.Gone() {
 		return false, err
 	}

@@ -61,7 +61,7 @@ type Head struct {
 
 	Framing framing       // whether its events are bare, or wrapped in numbered records
 	Ordinal event.Ordinal // its number in its thread
-	Answers uint64        // how many interrupts it resumed
+	Resumes uint64        // how many interrupts it resumed
 
 	// RetainMs is how long the run is kept after its end, or event.RetainForever; nil: the cluster's
 	// retention counts.
@@ -178,7 +178,7 @@ func (r *Run) View() *event.Run {
 // encodeSpan returns the stored form.
 //
 // Layout: kind u8 (1 text, 2 reasoning message, 3 reasoning, 4 tool call, 5 step, 6 subagent); chunked flag; ended flag;
-// has its result flag (Answered); number uvarint; id str; subagent str (Lane).
+// has its result flag (HasResult); number uvarint; id str; subagent str (Lane).
 func encodeSpan(s *grammar.Span) []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 16+len(s.ID)+len(s.Lane))}}
 	e.Byte(byte(s.Kind))

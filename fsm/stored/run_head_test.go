@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"cmp"
 	"errors"
 	"hash/crc32"
 	"os"
@@ -30,7 +31,7 @@ func TestHeadRoundTrip(t *testing.T) {
 			d.Priority = rapid.SampledFrom(append([]event.Priority{""}, priorities...)).Draw(t, "priority")
 			d.CallerStatus = rapid.SampledFrom([]event.Status{"", event.StatusCompleted, event.StatusLost}).Draw(t, "caller")
 			if d.Turn = rapid.SampledFrom([]command.Turn{command.TurnCome, command.TurnQueued, command.TurnSkipped, command.TurnPassed}).Draw(t, "turn"); d.Turn != command.TurnQueued {
-				d.NewestAsker = StreamID{}
+				d.NewestInterrupted = StreamID{}
 			}
 		}
 		if !h.Tagged {
@@ -96,13 +97,17 @@ func TestTaggedHeadStaysReadable(t *testing.T) {
 	}
 }
 
+// namesInFile has the names from which the values in tagged-head.bin follow, for the fields that have another name in Go.
+var namesInFile = map[string]string{"Resumes": "Answers", "NewestInterrupted": "NewestAsker"}
+
 // nameValues gives each field below v a value that is not zero. Leave out the fields of later levels here.
 func nameValues(v reflect.Value, path string) {
 	number := 1 + uint64(crc32.ChecksumIEEE([]byte(path))%250)
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
-			nameValues(v.Field(i), path+"."+v.Type().Field(i).Name)
+			name := v.Type().Field(i).Name
+			nameValues(v.Field(i), path+"."+cmp.Or(namesInFile[name], name))
 		}
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

@@ -132,7 +132,7 @@ func (h *Head) encodeVersioned() []byte {
 	}
 	e.Uvarint(h.MetadataBytes)
 	e.Uvarint(uint64(h.Ordinal))
-	e.Uvarint(h.Answers)
+	e.Uvarint(h.Resumes)
 	h.Framing.encode(&e)
 	// The condition is true from version 5 on. Version 4 has RetainMs without a flag, and version 3 has none.
 	if len(h.Earlier) > 0 || h.Dispatch != nil || h.Origin != nil {
@@ -215,7 +215,7 @@ func decodeVersionedHead(d *Decoder, v byte) (Head, error) {
 		d.Fail()
 	}
 	h.MetadataBytes = d.Uvarint()
-	h.Ordinal, h.Answers = event.Ordinal(d.Uvarint()), d.Uvarint()
+	h.Ordinal, h.Resumes = event.Ordinal(d.Uvarint()), d.Uvarint()
 	h.Framing.decode(d)
 	switch v {
 	case headVersionRetained:

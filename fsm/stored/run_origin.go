@@ -72,9 +72,9 @@ func (h *Head) Author() event.Creator {
 }
 
 // Failed reports whether a retry can continue the run: it has failed, is lost, or is a child that got no decision in time
-// ([Head.Unanswered]).
+// ([Head.Undecided]).
 func (h *Head) Failed() bool {
-	return h.Status == event.StatusFailed || h.Status == event.StatusLost || h.Unanswered()
+	return h.Status == event.StatusFailed || h.Status == event.StatusLost || h.Undecided()
 }
 
 // MayContinue reports whether an open retry can need the steps of an ended run.

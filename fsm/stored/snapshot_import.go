@@ -12,7 +12,7 @@ import (
 
 // ImportStore imports an export, which is the whole state in a snapshot or a backup, into a new database beside the one in the
 // directory presentDir. It verifies that the state is complete, and also returns the part of it that is kept in memory.
-func ImportStore(at Placement, presentDir string, r io.Reader) (st *Store, res Resident, err error) {
+func ImportStore(at Location, presentDir string, r io.Reader) (st *Store, res Resident, err error) {
 	if st, err = nextStore(at, presentDir); err != nil {
 		return nil, res, err
 	}
@@ -30,7 +30,7 @@ func ImportStore(at Placement, presentDir string, r io.Reader) (st *Store, res R
 }
 
 // nextStore makes an empty, writable store beside the one in presentDir. After db-3 comes db-4.
-func nextStore(at Placement, presentDir string) (*Store, error) {
+func nextStore(at Location, presentDir string) (*Store, error) {
 	if at.InMemory {
 		return newStore("", false, at.Log)
 	}

@@ -64,21 +64,21 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// CurrentFile names, in [Placement.Dir], the directory in use; it is replaced by rename.
+// CurrentFile names, in [Location.Dir], the directory in use; it is replaced by rename.
 const CurrentFile = "CURRENT"
 
-// IndexFolder, in [Placement.Dir], has the files of the search index. Versions without that index remove it.
+// IndexFolder, in [Location.Dir], has the files of the search index. Versions without that index remove it.
 const IndexFolder = "index"
 
-// Placement says where a state is kept.
-type Placement struct {
+// Location says where a state is kept.
+type Location struct {
 	Dir      string // with the file CURRENT and the databases
 	InMemory bool   // for tests: nothing survives the process, and Dir is not used
 	Log      *slog.Logger
 }
 
 // OpenStore opens the database in use, or begins an empty one.
-func OpenStore(at Placement) (*Store, error) {
+func OpenStore(at Location) (*Store, error) {
 	if at.InMemory {
 		return newStore("", false, at.Log)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// This file has the stored state of a thread: its head, and for each of its runs a position, which the names call a "place". A deleted
+// This file has the stored state of a thread: its head, and for each of its runs a position. A deleted
 // run leaves a tombstone at its position. When that is removed, too, the position is "forgotten".
 
 // ThreadHead is the stored state of a thread, without its runs. It changes when a run is created, ends or is deleted, and
@@ -138,14 +138,14 @@ type ThreadChange struct {
 	WasMetadata string
 }
 
-// Place is a position in a thread: the thread, and the ordinal of one of its runs.
-type Place struct {
+// Position is a position in a thread: the thread, and the ordinal of one of its runs.
+type Position struct {
 	Thread  Fingerprint
 	Ordinal event.Ordinal
 }
 
-// HasSlot is what a position in a thread has: a run, or the tombstone of a deleted one.
-type Placed struct {
+// Occupant is what a position in a thread has: a run, or the tombstone of a deleted one.
+type Occupant struct {
 	SID StreamID // zero: the run was deleted
 	// Purged says that retention has deleted the run. Tail is the number of its events. A reader of the thread who has not
 	// read all of them gets an error.
@@ -159,7 +159,7 @@ type Placed struct {
 const timedTombstoneBytes = 17
 
 // Gone reports whether the run of that position was deleted.
-func (p *Placed) Gone() bool { return p.SID == StreamID{} }
+func (p *Occupant) Gone() bool { return p.SID == StreamID{} }
 
 // encode returns the stored form, whose length tells its kind:
 //
@@ -167,7 +167,7 @@ func (p *Placed) Gone() bool { return p.SID == StreamID{} }
 //   - timedTombstoneBytes: a tombstone with the time of the deletion.
 //   - 1 to 9 bytes: the tail of a purged run.
 //   - No bytes: a run that was deleted by request.
-func (p *Placed) encode() []byte {
+func (p *Occupant) encode() []byte {
 	switch {
 	case !p.Gone():
 		return slices.Clone(p.SID[:])
@@ -183,16 +183,16 @@ func (p *Placed) encode() []byte {
 	return nil
 }
 
-func decodePlaced(value []byte) (p Placed, err error) {
+func decodeOccupant(value []byte) (p Occupant, err error) {
 	d := Decoder{encoding.Read(value)}
 	switch len(value) {
 	case 0:
 	case len(p.SID):
 		copy(p.SID[:], d.Take(16))
 	case timedTombstoneBytes:
-		p = Placed{Purged: d.Flag(), Tail: event.Offset(d.Uint64()), DeletedAt: event.Time(d.Uint64())}
+		p = Occupant{Purged: d.Flag(), Tail: event.Offset(d.Uint64()), DeletedAt: event.Time(d.Uint64())}
 	default:
-		p = Placed{Purged: true, Tail: event.Offset(d.Uvarint())}
+		p = Occupant{Purged: true, Tail: event.Offset(d.Uvarint())}
 	}
 	return p, d.done("position in a thread")
 }
@@ -202,7 +202,7 @@ func ThreadHeadKey(thread Fingerprint) []byte {
 	return append(append(make([]byte, 0, 25), keyThreadHead), thread[:]...)
 }
 
-func positionKey(p Place) []byte {
+func positionKey(p Position) []byte {
 	return binary.BigEndian.AppendUint64(ThreadHeadKey(p.Thread), uint64(p.Ordinal))
 }
 
@@ -232,11 +232,11 @@ func FindThreadHead(txn *badger.Txn, thread Fingerprint, index NameIndex) (Threa
 	return decodeThread(value)
 }
 
-// GetPlace reads which run has that position.
-func GetPlace(txn *badger.Txn, at Place) (Placed, error) {
+// GetOccupant reads which run has that position.
+func GetOccupant(txn *badger.Txn, at Position) (Occupant, error) {
 	value, err := badgerdb.Get(txn, positionKey(at))
 	if err != nil {
-		return Placed{}, err
+		return Occupant{}, err
 	}
-	return decodePlaced(value)
+	return decodeOccupant(value)
 }

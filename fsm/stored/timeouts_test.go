@@ -38,7 +38,7 @@ func TestHeadKeepsItsEnding(t *testing.T) {
 	t.Parallel()
 	for _, origin := range []*Origin{nil, {First: "first"}} {
 		r := &Run{Head: Head{ID: "r", Status: event.StatusWaiting, Origin: origin, Dispatch: &command.Dispatch{Await: command.Await{Caller: true}, Ending: command.Ending{
-			Timeout: command.Timeout{Ms: 1, At: 2}, CallTimeout: command.Timeout{Ms: 3, At: 4}, Stop: event.StopExpiry, Work: "w", Asks: true, ExpiresAt: 5,
+			Timeout: command.Timeout{Ms: 1, At: 2}, CallTimeout: command.Timeout{Ms: 3, At: 4}, Stop: event.StopExpiry, Work: "w", Interrupted: true, ExpiresAt: 5,
 			DeferOn: event.EveryEnd, CallerStatus: event.StatusLost, Cleanups: 6, Forced: true,
 		}}}}
 		if got, err := DecodeHead(r.EncodeHead()); err != nil || !reflect.DeepEqual(got, r.Head) {

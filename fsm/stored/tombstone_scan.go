@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
-// A deleted run leaves tombstones: its name, which is its id, and its position ("place") in its thread. The leader scans the
+// A deleted run leaves tombstones: its name, which is its id, and its position in its thread. The leader scans the
 // state for those that can be removed.
 
 // Tombstones has the reads for that scan, on one view of the state, which is a read transaction of Badger. It returns the entries
@@ -91,15 +91,15 @@ func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (boo
 	return next, err
 }
 
-// Place returns the run or the tombstone at a position of a thread, like [GetPlace]. It costs less if positions come in order.
-func (t *Tombstones) Place(at Place) (Placed, error) {
+// Occupant returns the run or the tombstone at a position of a thread, like [GetOccupant]. It costs less if positions come in order.
+func (t *Tombstones) Occupant(at Position) (Occupant, error) {
 	value, found, err := t.positions.LookUp(positionKey(at))
-	// A position must exist. GetPlace returns the error for a missing one.
+	// A position must exist. GetOccupant returns the error for a missing one.
 	if !found {
-		p, missing := GetPlace(t.txn, at)
+		p, missing := GetOccupant(t.txn, at)
 		return p, cmp.Or(err, missing)
 	}
-	return decodePlaced(value)
+	return decodeOccupant(value)
 }
 
 // HasDescendant reports whether a run has this id as its parent, or whether the id of a child begins with it. A child's id is that of

@@ -22,8 +22,8 @@ import (
 // that differ. For example, if the ticket fixes the agent "support" and its key fixes a limit, the run gets both, and a
 // request for the agent "billing" is forbidden.
 
-// Asker returns the interrupted run: the run of a thread that has raised an interrupt. It returns nil if there is none.
-type Asker func(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
+// InterruptedRun returns the interrupted run: the run of a thread that has raised an interrupt. It returns nil if there is none.
+type InterruptedRun func(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 
 // fixedValues has the values of a new run after the caller's grants were applied to its request.
 type fixedValues struct {
@@ -41,7 +41,7 @@ type fixedValues struct {
 // FixRun gives a new run the values that the caller's grants fix, or returns a [*Forbidden]. onBusy is as in the request, or
 // empty. The result is the onBusy that holds, which is empty if no grant fixes one either. FixRun also stores the values in the
 // request's [Caller] for later checks. A caller with such grants can create a run only after this call.
-func FixRun(c *gin.Context, cmd *command.CreateRun, onBusy string, findInterrupted Asker) (string, error) {
+func FixRun(c *gin.Context, cmd *command.CreateRun, onBusy string, findInterrupted InterruptedRun) (string, error) {
 	ctx := c.Request.Context()
 	who := creatorOf(c.Request)
 	if err := checkChosenAgent(who, cmd); err != nil {
@@ -52,7 +52,7 @@ func FixRun(c *gin.Context, cmd *command.CreateRun, onBusy string, findInterrupt
 		return onBusy, nil
 	}
 	// A run that resumes an interrupt continues the work of the interrupted run. It keeps that run's values, also if the
-	// grants of this caller fix others. Answers lists the decisions in the run's input.
+	// grants of this caller fix others.
 	var interrupted *event.Run
 	resumes := resumesInterrupt(cmd)
 	if resumes {

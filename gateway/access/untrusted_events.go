@@ -58,7 +58,7 @@ func isSummary(e event.Event) bool {
 	return ok
 }
 
-// raisesInterrupt reports whether events raise an interrupt (Asked). Only writers may do that, because a new interrupt replaces
+// raisesInterrupt reports whether events raise an interrupt. Only writers may do that, because a new interrupt replaces
 // one with the same id. Others could replace an interrupt that needs write with their own, and then decide on it.
 func raisesInterrupt(events []event.Event) bool {
 	return slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Dialogue != nil && len(e.Header.Dialogue.Raised) > 0 })

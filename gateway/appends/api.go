@@ -20,7 +20,7 @@ import (
 // Appender is the part of a replicated log that takes many appends at once. raftlog.Node implements it.
 type Appender interface {
 	// AppendAll proposes appends; see [raftlog.Node.AppendAll].
-	AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer))
+	AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.AppendResult))
 }
 
 // Config is what appends need from a node. Every field is required, except where it says what nil means.

@@ -60,7 +60,7 @@ func (s *stream) proposeInOrder(lines []*line) {
 		s.proposeTogether(lines[:at])
 		// This Proposer does the review. The outer Log would check access again, which the line has passed already.
 		result, err := s.api.Log.Proposer.Propose(s.ctx, &lines[at].Append)
-		s.respond(lines, []raftlog.Answer{{At: at, Result: result, Err: err}})
+		s.respond(lines, []raftlog.AppendResult{{At: at, Result: result, Err: err}})
 		lines = lines[at+1:]
 	}
 }
@@ -74,5 +74,5 @@ func (s *stream) proposeTogether(lines []*line) {
 	for i, l := range lines {
 		appends[i] = &l.Append
 	}
-	s.api.Appender.AppendAll(s.ctx, appends, func(results []raftlog.Answer) { s.respond(lines, results) })
+	s.api.Appender.AppendAll(s.ctx, appends, func(results []raftlog.AppendResult) { s.respond(lines, results) })
 }

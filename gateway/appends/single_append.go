@@ -18,7 +18,7 @@ import (
 func (api *API) postEvents(c *gin.Context) error {
 	// This tells the connection that the response comes soon, so that it uses a cheaper way to notice a disconnect. The
 	// returned function undoes that.
-	defer request.AnswersSoon(c)()
+	defer request.RespondsSoon(c)()
 	cmd := new(command.Append)
 	if err := api.batchHeaders(c, &cmd.Batch); err != nil {
 		return err

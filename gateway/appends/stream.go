@@ -340,7 +340,7 @@ func (s *stream) send(groups []*group) {
 }
 
 // respond writes the responses to lines of a group, and proposes the lines that waited for them.
-func (s *stream) respond(lines []*line, results []raftlog.Answer) {
+func (s *stream) respond(lines []*line, results []raftlog.AppendResult) {
 	var next []*line
 	s.mu.Lock()
 	for i := range results {

@@ -56,8 +56,8 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 	var page event.Page
 	var runIDs []event.RunID
 	input, messages := []byte("{}"), []byte(nil)
-	// Folds.Answer runs the function within the node's limits for projections, and reserves memory until free is called.
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+	// Folds.BuildResponse runs the function within the node's limits for projections, and reserves memory until free is called.
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) {
 		// Read one record from offset 0: the RUN_STARTED, which has the input.
 		if page, err = api.Runs.Records(ctx, first, 0, 1, 1); err != nil || len(page.Records) == 0 {
 			return nil, cmp.Or(err, event.ErrOffsetOutOfRange)

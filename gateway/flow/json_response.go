@@ -17,7 +17,7 @@ const smallValueBytes = 128 << 10
 
 // Value responds with the JSON of a value that is usually small, but can be large, such as a run with its result. A large
 // value counts against the memory budget of responses. read must use the context that it gets, through which it can
-// reserve memory. Unlike [Folds.Answer], Value does not first wait for one of the slots that limit concurrent folds. So a
+// reserve memory. Unlike [Folds.BuildResponse], Value does not first wait for one of the slots that limit concurrent folds. So a
 // small response never waits behind the computation of transcripts.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
 	ctx, held := c.Request.Context(), &reservation{folds: f, deadline: time.Now().Add(f.wait)}
@@ -33,9 +33,9 @@ func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (an
 		return err
 	}
 	// The reservation had room for several copies of the data. From here on, only the encoded bytes are in memory. So shrink its
-	// share of the budget (Answers) to them.
+	// share of the budget (Responses) to them.
 	if held.reserved > 0 {
-		f.Answers.try(&held.share, share{bytes: int64(cap(b))})
+		f.Responses.try(&held.share, share{bytes: int64(cap(b))})
 	}
 	return response.JSON(c, status, b)
 }
@@ -43,7 +43,7 @@ func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (an
 // FoldedValue is [Folds.Value] for a value that needs folds, and thus a slot.
 func (f *Folds) FoldedValue(c *gin.Context, status int, read func(context.Context) (any, error)) error {
 	var b []byte
-	free, err := f.Answer(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
+	free, err := f.BuildResponse(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
 		b, err = marshal(read(ctx))
 		return b, err
 	})

@@ -18,16 +18,16 @@ import (
 //  1. It takes a slot in running. A slot is the right to use a small amount of memory.
 //  2. If it must read the archive, it moves to a slot in archived: see reservation.moveToArchiveSlot.
 //  3. If the data turns out to be large, the reading code calls [memory.Reserve]. The request waits in a slot of waiting
-//     until the budget Answers has the bytes, and then gives up its slot: see reservation.reserve.
+//     until the budget Responses has the bytes, and then gives up its slot: see reservation.reserve.
 //  4. When the response is built, only its own size stays reserved, until it is written.
 //
 // Each kind of slot is a buffered channel that is used as a semaphore.
 type Folds struct {
-	running  chan struct{} // the slots of small folds that need only this node
-	archived chan struct{} // the slots of small folds that read the archive
-	waiting  chan struct{} // the slots of large folds that wait for memory
-	Answers  *AnswerBudget // the bytes that all responses share
-	wait     time.Duration // after this time, a request no longer waits for a slot or for memory
+	running   chan struct{}   // the slots of small folds that need only this node
+	archived  chan struct{}   // the slots of small folds that read the archive
+	waiting   chan struct{}   // the slots of large folds that wait for memory
+	Responses *ResponseBudget // the bytes that all responses share
+	wait      time.Duration   // after this time, a request no longer waits for a slot or for memory
 }
 
 const (
@@ -53,17 +53,17 @@ func responseBudgetBytes(limit int64) int64 {
 func NewFolds(wait time.Duration) *Folds {
 	memoryLimit := debug.SetMemoryLimit(-1) // -1 only reads it
 	return &Folds{
-		running:  make(chan struct{}, maxFolds),
-		archived: make(chan struct{}, maxArchivedFolds),
-		waiting:  make(chan struct{}, maxWaitingFolds),
-		Answers:  NewAnswerBudget(responseBudgetBytes(memoryLimit)),
-		wait:     wait,
+		running:   make(chan struct{}, maxFolds),
+		archived:  make(chan struct{}, maxArchivedFolds),
+		waiting:   make(chan struct{}, maxWaitingFolds),
+		Responses: NewResponseBudget(responseBudgetBytes(memoryLimit)),
+		wait:      wait,
 	}
 }
 
-// Answer builds a response from folds, within the limits. build must read with the context that it gets. Afterwards, only
+// BuildResponse builds a response from folds, within the limits. build must read with the context that it gets. Afterwards, only
 // the size of the bytes that build has returned stays reserved. Call free when the response is written.
-func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte, error)) (free func(), err error) {
+func (f *Folds) BuildResponse(ctx context.Context, build func(context.Context) ([]byte, error)) (free func(), err error) {
 	a := &reservation{folds: f, deadline: time.Now().Add(f.wait)}
 	wait, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
 	defer cancel()

@@ -16,18 +16,18 @@ import (
 // crowd is requests that share a budget of 256 MiB. Each stops after its first reservation, until the crowd goes on.
 type crowd struct {
 	*Folds
-	requests                   sync.WaitGroup
-	gate                       chan struct{}
-	admitted, answers, refused atomic.Int32
+	requests                     sync.WaitGroup
+	gate                         chan struct{}
+	admitted, responses, refused atomic.Int32
 }
 
 func withCrowd(t *testing.T, test func(*testing.T, *crowd)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &crowd{Folds: NewFolds(time.Second), gate: make(chan struct{})}
-		c.Answers = NewAnswerBudget(256 << 20)
+		c.Responses = NewResponseBudget(256 << 20)
 		test(t, c)
-		if c.Answers.Bytes() != 0 || c.Answers.outside != nil || len(c.Answers.waiting)+len(c.running)+len(c.waiting) != 0 {
-			t.Errorf("left behind: %+v and %d slots", c.Answers, len(c.running))
+		if c.Responses.Bytes() != 0 || c.Responses.outside != nil || len(c.Responses.waiting)+len(c.running)+len(c.waiting) != 0 {
+			t.Errorf("left behind: %+v and %d slots", c.Responses, len(c.running))
 		}
 	})
 }
@@ -37,7 +37,7 @@ func (c *crowd) ask(n int, first, second memory.Need) int32 {
 	before := c.admitted.Load()
 	for range n {
 		c.requests.Go(func() {
-			free, err := c.Answer(context.Background(), func(ctx context.Context) ([]byte, error) {
+			free, err := c.BuildResponse(context.Background(), func(ctx context.Context) ([]byte, error) {
 				if err := memory.Reserve(ctx, first); err != nil {
 					return nil, err
 				}
@@ -46,7 +46,7 @@ func (c *crowd) ask(n int, first, second memory.Need) int32 {
 				return make([]byte, 100), memory.Reserve(ctx, second)
 			})
 			if err == nil {
-				c.answers.Add(1)
+				c.responses.Add(1)
 				free()
 			} else if errors.Is(err, response.ErrOverloaded) {
 				c.refused.Add(1)
@@ -57,11 +57,11 @@ func (c *crowd) ask(n int, first, second memory.Need) int32 {
 	return c.admitted.Load() - before
 }
 
-func (c *crowd) goOn(t *testing.T, answers, refused int32) {
+func (c *crowd) goOn(t *testing.T, responses, refused int32) {
 	t.Helper()
 	close(c.gate)
-	if c.requests.Wait(); c.answers.Load() != answers || c.refused.Load() != refused {
-		t.Errorf("%d answers and %d refusals, want %d and %d", c.answers.Load(), c.refused.Load(), answers, refused)
+	if c.requests.Wait(); c.responses.Load() != responses || c.refused.Load() != refused {
+		t.Errorf("%d answers and %d refusals, want %d and %d", c.responses.Load(), c.refused.Load(), responses, refused)
 	}
 }
 
@@ -98,9 +98,9 @@ func TestFoldsThatAllGrowDoNotWaitForEachOther(t *testing.T) {
 func TestWaitForMemoryHasLimits(t *testing.T) {
 	withCrowd(t, func(t *testing.T, c *crowd) {
 		c.ask(300, mib(100), mib(0))
-		c.Answers.mu.Lock()
-		waiting := len(c.Answers.waiting)
-		c.Answers.mu.Unlock()
+		c.Responses.mu.Lock()
+		waiting := len(c.Responses.waiting)
+		c.Responses.mu.Unlock()
 		if waiting != maxWaitingFolds+maxFolds {
 			t.Errorf("%d requests have begun, and wait", waiting)
 		}
@@ -112,6 +112,6 @@ func TestWaitForMemoryHasLimits(t *testing.T) {
 func TestPanicFreesTheMemory(t *testing.T) {
 	withCrowd(t, func(t *testing.T, c *crowd) {
 		defer func() { _ = recover() }()
-		_, _ = c.Answer(t.Context(), func(ctx context.Context) ([]byte, error) { panic(memory.Reserve(ctx, mib(100))) })
+		_, _ = c.BuildResponse(t.Context(), func(ctx context.Context) ([]byte, error) { panic(memory.Reserve(ctx, mib(100))) })
 	})
 }

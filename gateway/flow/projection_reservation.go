@@ -9,12 +9,12 @@ import (
 	"github.com/runlog/runlog/internal/memory"
 )
 
-// reservation is what one call of [Folds.Answer] holds while it builds a response. At first that is a slot, which is the right to
-// use a small amount of memory. If the data turns out to be large, it trades the slot for bytes of the budget Folds.Answers.
+// reservation is what one call of [Folds.BuildResponse] holds while it builds a response. At first that is a slot, which is the right to
+// use a small amount of memory. If the data turns out to be large, it trades the slot for bytes of the budget Folds.Responses.
 type reservation struct {
 	folds    *Folds
 	deadline time.Time
-	share    share // the bytes that it holds in Folds.Answers, whose lock protects this field
+	share    share // the bytes that it holds in Folds.Responses, whose lock protects this field
 
 	mu       sync.Mutex    // reads of one response can run at the same time
 	slot     chan struct{} // the semaphore in which it has a slot, or nil
@@ -82,13 +82,13 @@ func (a *reservation) reserve(ctx context.Context, need memory.Need) error {
 
 // resize changes the reservation's share of the budget to want. It waits for the bytes until the deadline.
 func (a *reservation) resize(ctx context.Context, want share) error {
-	if a.folds.Answers.try(&a.share, want) {
+	if a.folds.Responses.try(&a.share, want) {
 		return nil
 	}
 	memory.NoteWait(ctx) // tells the reading code that it is about to wait: see memory.OnWait
 	ctx, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
 	defer cancel()
-	return a.folds.Answers.await(ctx, &a.share, want)
+	return a.folds.Responses.await(ctx, &a.share, want)
 }
 
 // endBuild gives back the slot when the response is built. The bytes stay reserved.
@@ -100,4 +100,4 @@ func (a *reservation) endBuild() {
 }
 
 // freeBytes gives back the bytes. try always succeeds if a share shrinks.
-func (a *reservation) freeBytes() { a.folds.Answers.try(&a.share, share{}) }
+func (a *reservation) freeBytes() { a.folds.Responses.try(&a.share, share{}) }

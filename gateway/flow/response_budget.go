@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// AnswerBudget limits the memory of responses that are computed from events, such as transcripts. A request has a share of
+// ResponseBudget limits the memory of responses that are computed from events, such as transcripts. A request has a share of
 // it from before the computation until its client has received the response.
 //
 // Unlike a [Budget], it lets a request change its share. One share at a time may exceed the budget: it is "outside". The
 // request that has waited longest gets this right. So a run of any size can be read, and requests that all need more never
 // deadlock.
-type AnswerBudget struct {
+type ResponseBudget struct {
 	size int64
 
 	mu      sync.Mutex
@@ -34,11 +34,11 @@ type demand struct {
 	granted chan struct{}
 }
 
-// NewAnswerBudget returns a budget of size bytes for responses.
-func NewAnswerBudget(size int64) *AnswerBudget { return &AnswerBudget{size: size} }
+// NewResponseBudget returns a budget of size bytes for responses.
+func NewResponseBudget(size int64) *ResponseBudget { return &ResponseBudget{size: size} }
 
 // Bytes returns how many bytes are reserved.
-func (b *AnswerBudget) Bytes() int64 {
+func (b *ResponseBudget) Bytes() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.outside != nil {
@@ -49,7 +49,7 @@ func (b *AnswerBudget) Bytes() int64 {
 
 // ceiling returns how full a share may make the budget. So large responses leave room for small ones, and a slow bucket leaves room
 // for the runs on this node.
-func (b *AnswerBudget) ceiling(s share) int64 {
+func (b *ResponseBudget) ceiling(s share) int64 {
 	switch {
 	case s.remote:
 		return b.size / 2
@@ -60,7 +60,7 @@ func (b *AnswerBudget) ceiling(s share) int64 {
 }
 
 // try changes a share if that needs no wait. It always succeeds for a smaller one.
-func (b *AnswerBudget) try(s *share, want share) bool {
+func (b *ResponseBudget) try(s *share, want share) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	defer b.admit() // a share that shrinks makes room for waiting requests
@@ -68,7 +68,7 @@ func (b *AnswerBudget) try(s *share, want share) bool {
 }
 
 // await makes a share larger. If ctx ends first, it returns the reason.
-func (b *AnswerBudget) await(ctx context.Context, s *share, want share) error {
+func (b *ResponseBudget) await(ctx context.Context, s *share, want share) error {
 	d := &demand{s, want, make(chan struct{})}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, d)
@@ -86,7 +86,7 @@ func (b *AnswerBudget) await(ctx context.Context, s *share, want share) error {
 }
 
 // change sets the share s to want if that is possible now, and reports whether it did. The caller holds the lock.
-func (b *AnswerBudget) change(s *share, want share) bool {
+func (b *ResponseBudget) change(s *share, want share) bool {
 	switch more := want.bytes - s.bytes; {
 	// The share that is outside the budget can have any size.
 	case s == b.outside:
@@ -108,7 +108,7 @@ func (b *AnswerBudget) change(s *share, want share) bool {
 }
 
 // admit moves the outside share into the budget if it fits now. Then it grants the waiting demands that fit, oldest first.
-func (b *AnswerBudget) admit() {
+func (b *ResponseBudget) admit() {
 	if s := b.outside; s != nil && b.used+s.bytes <= b.ceiling(*s) {
 		b.used, b.outside = b.used+s.bytes, nil
 	}

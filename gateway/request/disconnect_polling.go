@@ -16,10 +16,10 @@ import (
 //
 // While a handler runs, net/http waits in another goroutine for one byte of the connection, to notice that the client has
 // left. For appends, this goroutine costs a tenth of the node's processor time, and the response usually comes first. So for
-// a handler that calls [AnswersSoon], the connections of this file end that read at once. Instead, a timer checks the socket if
+// a handler that calls [RespondsSoon], the connections of this file end that read at once. Instead, a timer checks the socket if
 // the request takes longer.
 
-// Listener returns a listener for the server, so that [AnswersSoon] has an effect on the connections of l. If they use TLS,
+// Listener returns a listener for the server, so that [RespondsSoon] has an effect on the connections of l. If they use TLS,
 // their handshake must have ended. Connections with HTTP/2 stay as they are.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
@@ -104,7 +104,7 @@ func WithClient(ctx context.Context, conn net.Conn) context.Context {
 	}
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.end = c.endPolling // stored once, because each method value would allocate
-	// Create the timer in a stopped state. AnswersSoon starts it.
+	// Create the timer in a stopped state. RespondsSoon starts it.
 	c.timer = time.AfterFunc(time.Hour, c.poll)
 	c.timer.Stop()
 	return context.WithValue(ctx, clientKey{}, c)
@@ -113,9 +113,9 @@ func WithClient(ctx context.Context, conn net.Conn) context.Context {
 // pollEvery is how often a connection checks whether its client has left.
 const pollEvery = 50 * time.Millisecond
 
-// AnswersSoon says that a request usually gets its response within milliseconds. If its client leaves, its context ends up to
+// RespondsSoon says that a request usually gets its response within milliseconds. If its client leaves, its context ends up to
 // [pollEvery] later than that of another request. Call it before the body is read, and call end after the response.
-func AnswersSoon(c *gin.Context) (end func()) {
+func RespondsSoon(c *gin.Context) (end func()) {
 	conn, ok := c.Request.Context().Value(clientKey{}).(*disconnectPoller)
 	if !ok {
 		return func() {}

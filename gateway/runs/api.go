@@ -52,8 +52,8 @@ type Reader interface {
 	BeginsBranch(ctx context.Context, id event.RunID) (bool, error)
 	// Records reads at most maxRecords events from the offset from. The first one can exceed maxBytes.
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	// Asker returns the run that has raised an interrupt in a thread, or nil.
-	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
+	// InterruptedRun returns the run that has raised an interrupt in a thread, or nil.
+	InterruptedRun(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 	// EndOfJob is for a thread that has several independent branches ("jobs"). It returns the newest run of the job to which the
 	// interrupted run belongs, or "" if there is none.
 	EndOfJob(ctx context.Context, thread event.ThreadID, interrupted event.RunID) (event.RunID, error)

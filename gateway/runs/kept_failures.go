@@ -20,7 +20,7 @@ func (api *API) getKeptFailures(c *gin.Context) error {
 	}
 	ctx := c.Request.Context()
 	var kept []string
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
 		kept, err = api.keptFailuresOf(ctx, &run)
 		return nil, err
 	})

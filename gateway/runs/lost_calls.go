@@ -22,7 +22,7 @@ func (api *API) flagLostCalls(ctx context.Context, cmd *command.CreateRun) error
 	if err := api.State.Freshen(ctx); err != nil {
 		return err
 	}
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { // builds no bytes, but limits concurrent computations
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) ([]byte, error) { // builds no bytes, but limits concurrent computations
 		thread, err := api.Reader.FoldThread(ctx, cmd.Thread, cmd.Parent, projection.KindTranscript)
 		if err == nil {
 			cmd.Started.FlagLostCalls(func(id string) bool { return projection.HasMessage(thread.Folds[0], id) })

@@ -24,9 +24,9 @@ func (api *API) getMarkdown(c *gin.Context) error {
 		return err
 	}
 	var b []byte
-	// Answer runs the function within the node's limits for projections. The memory of its result is reserved until free is
+	// BuildResponse runs the function within the node's limits for projections. The memory of its result is reserved until free is
 	// called.
-	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
+	free, err := api.Folds.BuildResponse(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		tools, _, err := api.Reader.Fold(ctx, id, projection.KindTools, &offset, event.ScopeRun)
 		if err != nil {
 			return nil, err

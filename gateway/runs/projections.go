@@ -66,9 +66,9 @@ func (api *API) project(kind projection.Kind, appendIDs func([]byte, *event.Run)
 		if read.foldedKind, err = api.kindToFold(ctx, &read); err != nil {
 			return err
 		}
-		// Folds.Answer builds the body within the node's limit for memory. The body's size stays reserved until free is called.
+		// Folds.BuildResponse builds the body within the node's limit for memory. The body's size stays reserved until free is called.
 		var b []byte
-		free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+		free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) {
 			b, err = api.projectionBody(ctx, read)
 			return b, err
 		})

@@ -19,7 +19,7 @@ import (
 // of the first decision.
 func (api *API) returnToJob(ctx context.Context, cmd *command.CreateRun, started *event.Event) (moved bool, err error) {
 	dialogue := started.Header.Dialogue
-	// Nothing is to do if the request names a parent, or has no decisions (Answers). A caller that may not create runs in the
+	// Nothing is to do if the request names a parent, or has no decisions. A caller that may not create runs in the
 	// thread is rejected later.
 	if cmd.Parent != "" || dialogue == nil || len(dialogue.Decisions) == 0 || access.Of(ctx).Thread(event.MayCreate, cmd.Thread) != nil {
 		return false, nil
@@ -33,8 +33,8 @@ func (api *API) returnToJob(ctx context.Context, cmd *command.CreateRun, started
 			return false, err
 		}
 	}
-	// Asker returns the run that has raised the interrupt. approval is -1 if there is none, which selects the first decision.
-	interrupted, err := api.Reader.Asker(ctx, cmd.Thread, dialogue.Decisions[max(approval, 0)].InterruptID)
+	// InterruptedRun returns the run that has raised the interrupt. approval is -1 if there is none, which selects the first decision.
+	interrupted, err := api.Reader.InterruptedRun(ctx, cmd.Thread, dialogue.Decisions[max(approval, 0)].InterruptID)
 	if interrupted == nil || err != nil {
 		return false, err
 	}

@@ -46,8 +46,8 @@ func retryWith(ctx context.Context, planner RetryPlanner, folds *flow.Folds, fai
 	if len(cmd.Run) > event.MaxIDBytes {
 		return cmd, plan, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
 	}
-	// Planning reads the failed run. folds.Answer keeps that work within the node's limits for computing responses.
-	free, err := folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+	// Planning reads the failed run. folds.BuildResponse keeps that work within the node's limits for computing responses.
+	free, err := folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) {
 		plan, err = planner.PlanRetry(ctx, failed.RunID, cmd.Run, note)
 		return nil, err
 	})

@@ -25,7 +25,7 @@ func (api *API) getUsage(c *gin.Context) error {
 		counter.visibleTo = who
 	}
 	var usage event.RunUsage
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) { // builds no bytes, but limits concurrent computations
 		usage, err = counter.usageOf(ctx, &run)
 		return nil, err
 	})

@@ -68,7 +68,7 @@ func checkRun(id event.ScheduleID, p *event.SchedulePlan) error {
 	if reason := walk.Take(&run.Started.Header); reason != "" {
 		return response.Invalid("body", "input", "cannot begin a run: "+reason)
 	}
-	// Answers are the decisions about interrupts in the input's field resume.
+	// Decisions are those about interrupts in the input's field resume.
 	if d := run.Started.Header.Dialogue; d != nil && len(d.Decisions) > 0 {
 		return response.Invalid("body", "input", "cannot have resume, because the run of a schedule begins a new thread")
 	}

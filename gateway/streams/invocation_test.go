@@ -22,10 +22,10 @@ import (
 type platform struct {
 	Subscriptions
 	flow.Watch
-	count    int // of subscriptions
-	unserved atomic.Bool
-	full     atomic.Uint64 // the number of hosts, while they have no room for a ready run
-	answers  chan string
+	count     int // of subscriptions
+	unserved  atomic.Bool
+	full      atomic.Uint64 // the number of hosts, while they have no room for a ready run
+	responses chan string
 
 	begun, open atomic.Int64
 }
@@ -59,8 +59,8 @@ func (p *platform) RoundTrip(r *http.Request) (*http.Response, error) {
 	p.open.Add(1)
 	defer p.open.Add(-1)
 	select {
-	case answer := <-p.answers:
-		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(answer))}, nil
+	case response := <-p.responses:
+		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(response))}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -70,7 +70,7 @@ func (p *platform) RoundTrip(r *http.Request) (*http.Response, error) {
 func onPlatform(t *testing.T, count int, test func(p *platform, after func(d time.Duration, begun, open int64))) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &platform{count: count, answers: make(chan string)}
+		p := &platform{count: count, responses: make(chan string)}
 		p.unserved.Store(true)
 		w := NewWebhooks(p, p, WebhookTargets{}, slog.New(slog.DiscardHandler))
 		w.client.Transport = p
@@ -97,14 +97,14 @@ func TestTheClusterWaitsForAServerlessHost(t *testing.T) {
 
 		p.unserved.Store(true) // the host has left, and its response is on the way
 		after(200*time.Millisecond, 1, 1)
-		p.answers <- `{"runs":1}`
+		p.responses <- `{"runs":1}`
 		after(0, 2, 1)
 
 		after(10*time.Millisecond, 2, 1)
-		p.answers <- `{"runs":1}` // no poll has seen this host
+		p.responses <- `{"runs":1}` // no poll has seen this host
 		after(0, 3, 1)
 
-		p.answers <- `{"runs":0}` // this one could not take the run
+		p.responses <- `{"runs":0}` // this one could not take the run
 		after(29*time.Second, 3, 0)
 		after(2*time.Second, 4, 1)
 
@@ -135,14 +135,14 @@ func TestFullHandlersGetAFurtherOneUpToALimit(t *testing.T) {
 		}
 		p.full.Add(1)
 		after(time.Minute, maxHandlers, maxHandlers)
-		p.answers <- `{"runs":1}`
+		p.responses <- `{"runs":1}`
 		after(time.Second, maxHandlers+1, maxHandlers)
 	})
 }
 
 func TestAFullHostThatHasRespondedGetsNoFurtherOne(t *testing.T) {
 	onPlatform(t, 1, func(p *platform, after func(time.Duration, int64, int64)) {
-		p.answers <- ""
+		p.responses <- ""
 		p.unserved.Store(false)
 		p.full.Store(1)
 		after(time.Minute, 1, 0)

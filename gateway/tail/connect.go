@@ -71,8 +71,8 @@ func (t *tail) awaitFirstEvent(ctx context.Context) error {
 // sendSnapshot opens the response, and writes the snapshot.
 func (t *tail) sendSnapshot(ctx context.Context) error {
 	var frames []byte
-	// Answer counts the frames in the node's memory budget, until free is called.
-	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+	// BuildResponse counts the frames in the node's memory budget, until free is called.
+	free, err := t.api.Folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) {
 		frames, err = t.prelude(ctx)
 		return frames, err
 	})
@@ -107,7 +107,7 @@ func (t *tail) prelude(ctx context.Context) ([]byte, error) {
 
 // restoreConverter sets up the converter for a client that reconnects. It builds the snapshot at the cursor, but does not send it.
 func (t *tail) restoreConverter(ctx context.Context) error {
-	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+	free, err := t.api.Folds.BuildResponse(ctx, func(ctx context.Context) ([]byte, error) {
 		_, err := t.joinAt(ctx, t.sel.from)
 		return nil, err
 	})

@@ -62,13 +62,13 @@ func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
 // offset upTo. It is computed again, because it would take much memory to keep one for each client.
 func (t *tail) sendWithTranscript(ctx context.Context, buf *[]byte, r event.Record, upTo event.Offset, convert func([]byte, projection.Fold) [][]byte) error {
 	var events [][]byte
-	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+	free, err := t.api.Folds.BuildResponse(ctx, func(ctx context.Context) ([]byte, error) {
 		transcript, _, err := t.api.Reader.Fold(ctx, t.sel.run, projection.KindTranscript, &upTo, t.snapshot.scope)
 		if err != nil {
 			return nil, err
 		}
 		events = convert(r.Raw, transcript)
-		// Answer reserves the size of the returned bytes until free is called. The largest event stands for all.
+		// BuildResponse reserves the size of the returned bytes until free is called. The largest event stands for all.
 		var largest []byte
 		for _, raw := range events {
 			if len(raw) > len(largest) {

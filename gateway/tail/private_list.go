@@ -26,7 +26,7 @@ func (api *API) getPrivateList(c *gin.Context) error {
 	if err := api.State.Settle(c.Request.Context(), id, fresh); err != nil {
 		return err
 	}
-	return api.AnswerStepRecords(c, func(ctx context.Context, _ int) ([]byte, error) {
+	return api.RespondWithStepRecords(c, func(ctx context.Context, _ int) ([]byte, error) {
 		var list privatelist.List
 		err := api.State.Prove(ctx, func() (err error) {
 			list, err = api.Reader.PrivateList(ctx, id, name, known)

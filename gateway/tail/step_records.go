@@ -39,7 +39,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	if err := api.State.Settle(c.Request.Context(), id, fresh); err != nil {
 		return err
 	}
-	return api.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) (b []byte, err error) {
+	return api.RespondWithStepRecords(c, func(ctx context.Context, maxBytes int) (b []byte, err error) {
 		var page reads.StepRecordPage
 		// If the run or the offset is not found, this node may be behind. Prove then lets it catch up, and reads again.
 		err = api.State.Prove(ctx, func() (err error) {
@@ -128,13 +128,13 @@ func (api *API) appendEarlierSteps(ctx context.Context, b []byte, run *event.Run
 	return append(b, steps...), err
 }
 
-// AnswerStepRecords responds with the page of step records that build returns. The page should end after maxBytes. The routes
+// RespondWithStepRecords responds with the page of step records that build returns. The page should end after maxBytes. The routes
 // for a run's step tree and for a thread's records use it, too.
-func (api *API) AnswerStepRecords(c *gin.Context, build func(ctx context.Context, maxBytes int) ([]byte, error)) error {
+func (api *API) RespondWithStepRecords(c *gin.Context, build func(ctx context.Context, maxBytes int) ([]byte, error)) error {
 	ctx := c.Request.Context()
 	var b []byte
-	// Folds.Answer runs build within the node's memory budget for responses. free returns that memory.
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+	// Folds.BuildResponse runs build within the node's memory budget for responses. free returns that memory.
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) (_ []byte, err error) {
 		b, err = build(ctx, maxPageBytes)
 		return b, err
 	})

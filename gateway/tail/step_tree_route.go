@@ -31,8 +31,8 @@ func (api *API) getSteps(c *gin.Context) error {
 	if err := api.State.Settle(c.Request.Context(), id, fresh); err != nil {
 		return err
 	}
-	// AnswerStepRecords calls the function within the node's memory budget, and sends the JSON that it returns.
-	return api.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) ([]byte, error) {
+	// RespondWithStepRecords calls the function within the node's memory budget, and sends the JSON that it returns.
+	return api.RespondWithStepRecords(c, func(ctx context.Context, maxBytes int) ([]byte, error) {
 		run := steppedRun{ctx: ctx, reader: api.Reader}
 		// If the run is not found, this node can be behind. Prove then catches up, and reads again.
 		err := api.State.Prove(ctx, func() (err error) {

@@ -272,8 +272,8 @@ func (api *API) respondWithThread(c *gin.Context, id event.ThreadID, sel reads.T
 func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel reads.ThreadQuery, build func(*threadRead) ([]byte, error), send func([]byte) error) error {
 	ctx := c.Request.Context()
 	var b []byte
-	// Answer builds the response within the limits for folds. The memory of b stays reserved until free is called.
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+	// BuildResponse builds the response within the limits for folds. The memory of b stays reserved until free is called.
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) ([]byte, error) {
 		var t threadRead
 		// If the read does not find a run, Prove lets this node catch up, and reads again.
 		err := api.State.Prove(ctx, func() (err error) {

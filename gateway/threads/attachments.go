@@ -29,10 +29,10 @@ func (api *API) getAttachments(c *gin.Context) error {
 	if err := r.finish(api.State, c); err != nil {
 		return err
 	}
-	// Build {"attachments":{"DIGEST":"CONTENT",…}}. Folds.Answer does that within the node's memory limits for projections, and
+	// Build {"attachments":{"DIGEST":"CONTENT",…}}. Folds.BuildResponse does that within the node's memory limits for projections, and
 	// free releases the reserved memory.
 	b, comma := []byte(`{"attachments":{`), ""
-	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
+	free, err := api.Folds.BuildResponse(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		err := api.Attachments.Find(ctx, r.id, digests, func(digest string, found []byte) {
 			b, comma = append(append(append(b, comma+`"`+digest+`":"`...), found...), '"'), ","
 		})

@@ -84,8 +84,8 @@ func (api *API) connectThread(c *gin.Context) error {
 // connectEnded sends a client the state of a thread that has no open run.
 func (api *API) connectEnded(ctx context.Context, f *flow.Feed, id event.ThreadID, in *connectInput) error {
 	var frames []byte
-	// Folds.Answer counts the frames in the node's memory budget for responses, until free is called.
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+	// Folds.BuildResponse counts the frames in the node's memory budget for responses, until free is called.
+	free, err := api.Folds.BuildResponse(ctx, func(ctx context.Context) ([]byte, error) {
 		events, err := api.history().connectEventsOfIdle(ctx, id, in)
 		for _, raw := range events {
 			frames = sse.AppendJSON(frames, raw)

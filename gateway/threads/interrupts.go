@@ -32,8 +32,8 @@ func (api *API) listInterrupts(c *gin.Context) error {
 		return err
 	}
 	var b []byte
-	// Folds.Answer builds the response within the node's memory budget. Its bytes stay reserved until free is called.
-	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
+	// Folds.BuildResponse builds the response within the node's memory budget. Its bytes stay reserved until free is called.
+	free, err := api.Folds.BuildResponse(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		page, err := api.interruptPage(ctx, q, func(id event.ThreadID) bool { return visible != nil && visible(string(id)) })
 		if err == nil && q.Outcomes {
 			err = api.addOutcomes(ctx, page.Interrupts)

@@ -33,7 +33,7 @@ type repliesKey struct {
 
 // runReplies is what a search has found in one run.
 type runReplies struct {
-	found   []export.Answer
+	found   []export.Reply
 	skipped []string // the ids of the run's other replies, which that prompt did not need
 	bytes   int      // of found
 }

@@ -30,9 +30,9 @@ func (api *API) getPrompt(c *gin.Context) error {
 		return err
 	}
 	var b []byte
-	// Answer runs the function within the node's limits for projections. The memory of its result is reserved until free is
+	// BuildResponse runs the function within the node's limits for projections. The memory of its result is reserved until free is
 	// called. Prove repeats the build if a run or an offset is missing only because this node is behind.
-	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
+	free, err := api.Folds.BuildResponse(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
 		err := api.State.Prove(ctx, func() (err error) {
 			b, err = q.build(ctx, api.Runs, api.replies)
 			return err
@@ -53,14 +53,14 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 	if err != nil {
 		return nil, err
 	}
-	var originals []export.Answer
+	var originals []export.Reply
 	if q.model != "" {
 		if originals, err = q.fitOriginalReplies(ctx, runs, cache, read); err != nil {
 			return nil, err
 		}
 	}
 	options := read.packing.PromptOptions()
-	options.Answers, options.LeftOut = originals, q.leftOut
+	options.Replies, options.LeftOut = originals, q.leftOut
 	options.ChatFilesOnly = options.ChatFilesOnly || !q.allFiles
 	// The newer rules apply if the run in ?head began at [command.LevelConversations] or later.
 	// After a summary, runlog adds a short reply of its own, which the conversion must expect.
@@ -70,7 +70,7 @@ func (q *promptQuery) build(ctx context.Context, runs Records, cache replyCache)
 
 // fitOriginalReplies returns the original replies for the selected messages. Their reasoning can count for maxChars, so it may
 // select the messages in read a second time.
-func (q *promptQuery) fitOriginalReplies(ctx context.Context, runs Records, cache replyCache, read *promptRead) ([]export.Answer, error) {
+func (q *promptQuery) fitOriginalReplies(ctx context.Context, runs Records, cache replyCache, read *promptRead) ([]export.Reply, error) {
 	search := replySearch{runs: runs, cache: cache, query: q, wanted: map[string]bool{}}
 	originals, err := search.forPrompt(ctx, read)
 	if err != nil {

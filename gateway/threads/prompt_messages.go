@@ -112,7 +112,7 @@ func (q *promptQuery) runWithInput(ctx context.Context, runs Records, id event.R
 // selectMessages chooses the messages that fit into maxChars, and stores them in read. replies has the model's original
 // replies, or is nil if they are not known yet. The function holds the thread's shared transcript, for which other readers
 // wait. So it does not search for the replies itself.
-func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, replies []export.Answer) error {
+func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, replies []export.Reply) error {
 	branch, release, err := hosthistory.Branch(ctx, runs, q.head, q.at, read.kind)
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *pr
 	short := q.summary.Of(branch, read.hasNewerRules())
 	read.Rehydration = read.packing.ForPromptWith(short.Transcript, read.later, replies)
 	read.runs, read.bytes = slices.Clone(branch.Runs), short.Transcript.Size()
-	read.beforeSummary, read.lastReply = short.Older, short.LastAnswer
+	read.beforeSummary, read.lastReply = short.Older, short.LastReply
 	return nil
 }
 

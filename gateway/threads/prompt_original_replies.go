@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// A model's original reply, an [export.Answer], can have more than the transcript shows, such as signed reasoning. Providers want
+// A model's original reply, a [export.Reply], can have more than the transcript shows, such as signed reasoning. Providers want
 // it back in the next prompt, so hosts store it in a step record. For the prompt of run r3, this file finds the replies that the
 // earlier runs of its branch, r1 and r2, have stored.
 //
@@ -35,7 +35,7 @@ type replySearch struct {
 }
 
 // forPrompt returns the original replies for the messages of a prompt, the oldest first.
-func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export.Answer, error) {
+func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export.Reply, error) {
 	ids := s.replyIDs(read)
 	beforeSummary := make(map[string]bool)
 	for _, ofMessage := range ids {
@@ -53,7 +53,7 @@ func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export
 	}
 	s.bytes.Store(int64(read.bytes))
 	replies, err := s.inRuns(ctx, runs)
-	return slices.DeleteFunc(replies, func(reply export.Answer) bool {
+	return slices.DeleteFunc(replies, func(reply export.Reply) bool {
 		hasInvalidSignature := beforeSummary[reply.MessageID] && reply.HasSignedThinking()
 		// The cache also returns replies that only another prompt has wanted. The older rules keep them.
 		isUnwanted := read.hasNewerRules() && !s.wanted[reply.MessageID]
@@ -63,7 +63,7 @@ func (s *replySearch) forPrompt(ctx context.Context, read *promptRead) ([]export
 
 // replyIDs returns, for each message whose original reply is wanted, the ids under which that reply can be stored.
 func (s *replySearch) replyIDs(read *promptRead) [][]string {
-	ids := export.AnswerIDs(read.Messages)
+	ids := export.ReplyIDs(read.Messages)
 	// Under the older rules, no message from before the summary gets its original reply, with or without a signature.
 	if !read.hasNewerRules() {
 		ids = slices.DeleteFunc(ids, func(ofMessage []string) bool { return isBeforeSummary(read, ofMessage) })
@@ -71,7 +71,7 @@ func (s *replySearch) replyIDs(read *promptRead) [][]string {
 	// After a summary, runlog inserts a short assistant message of its own. In OpenAI's format, the last reply before the summary
 	// is the pattern for the fields of that message. So that reply is wanted, too.
 	if read.lastReply != "" && s.query.format == export.FormatOpenAI {
-		ids = append(ids, export.AnswerIDsOf(read.lastReply))
+		ids = append(ids, export.ReplyIDsOf(read.lastReply))
 	}
 	return ids
 }
@@ -90,7 +90,7 @@ func authorRuns(ids [][]string, runs []projection.ThreadRun) []projection.Thread
 	for _, ofMessage := range ids {
 		namesRun, isKnown := false, false
 		for _, id := range ofMessage {
-			if run := export.RunOfAnswer(id); run != "" {
+			if run := export.RunOfReply(id); run != "" {
 				named[run], namesRun, isKnown = true, true, isKnown || known[run]
 			}
 		}
@@ -117,8 +117,8 @@ func (s *replySearch) checkAccess(ctx context.Context, ownRun projection.ThreadR
 }
 
 // inRuns returns the replies of the runs, from the cache or from their step records.
-func (s *replySearch) inRuns(ctx context.Context, runs []projection.ThreadRun) ([]export.Answer, error) {
-	found := make([][]export.Answer, len(runs))
+func (s *replySearch) inRuns(ctx context.Context, runs []projection.ThreadRun) ([]export.Reply, error) {
+	found := make([][]export.Reply, len(runs))
 	group, searching := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRuns)
 	for i, run := range runs {

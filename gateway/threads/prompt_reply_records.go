@@ -39,7 +39,7 @@ func (s *replySearch) inRun(ctx context.Context, run projection.ThreadRun) (all 
 
 // addReply adds the reply in the step record at an offset to all. It ignores a record without a valid reply of the model.
 func (s *replySearch) addReply(ctx context.Context, all *runReplies, run event.RunID, at event.Offset, record []byte) error {
-	reply, ok := export.ReadAnswer(record, s.query.format, s.query.model)
+	reply, ok := export.ReadReply(record, s.query.format, s.query.model)
 	if !ok || event.Offset(reply.Emitted) > at {
 		return nil
 	}

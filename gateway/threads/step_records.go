@@ -42,7 +42,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			return err
 		}
 	}
-	return api.Tails.AnswerStepRecords(c, func(ctx context.Context, maxBytes int) ([]byte, error) {
+	return api.Tails.RespondWithStepRecords(c, func(ctx context.Context, maxBytes int) ([]byte, error) {
 		page, more, err := api.Threads.ThreadStepRecords(ctx, r.id, after, limit, maxBytes)
 		b := []byte(`{"records":[`)
 		for i := range page.Records {

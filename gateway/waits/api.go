@@ -111,8 +111,8 @@ func (api *API) heldRun(ctx context.Context, h host) (event.Run, error) {
 // respond sends what build returns. The response counts against the memory budget, because it can be large.
 func (api *API) respond(c *gin.Context, build func(context.Context) ([]byte, error)) error {
 	var b []byte
-	// Folds.Answer calls the function within the budget, and reserves the returned bytes until free is called.
-	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
+	// Folds.BuildResponse calls the function within the budget, and reserves the returned bytes until free is called.
+	free, err := api.Folds.BuildResponse(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
 		b, err = build(ctx)
 		return b, err
 	})

@@ -61,14 +61,14 @@ func (api *API) deferAndAppend(c *gin.Context, writer host, o *request.Object, e
 	if err := api.createAllButLast(ctx, writer, calls); err != nil {
 		return err
 	}
-	var answer deferResponse
-	if answer.appendResult, err = api.createLast(c, &caller, calls, records); err != nil {
+	var body deferResponse
+	if body.appendResult, err = api.createLast(c, &caller, calls, records); err != nil {
 		return err
 	}
-	if answer.Calls, err = api.states(ctx, calls); err != nil {
+	if body.Calls, err = api.states(ctx, calls); err != nil {
 		return err
 	}
-	b, err := rawjson.Marshal(answer)
+	b, err := rawjson.Marshal(body)
 	if err != nil {
 		return err
 	}

@@ -94,13 +94,13 @@ func TestManualAsMarkdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Header.Set("Accept", "text/markdown, text/html")
-	answer, err := proxy.Client().Do(r)
+	response, err := proxy.Client().Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if kind := answer.Header.Get("Content-Type"); kind != "text/markdown; charset=utf-8" {
-		t.Errorf("%s has the type %s", answer.Request.URL, kind)
+	defer response.Body.Close()
+	if kind := response.Header.Get("Content-Type"); kind != "text/markdown; charset=utf-8" {
+		t.Errorf("%s has the type %s", response.Request.URL, kind)
 	}
 }
 
@@ -133,17 +133,17 @@ func (r manualReader) follow(link string) {
 
 // load requests an address, and returns the address after all redirects.
 func (r manualReader) load(address string) *url.URL {
-	answer, err := r.client.Get(address)
+	response, err := r.client.Get(address)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	content, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
-		r.t.Errorf("%s: %s, %v", address, answer.Status, err)
+	defer response.Body.Close()
+	content, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		r.t.Errorf("%s: %s, %v", address, response.Status, err)
 	}
 	r.read[address] = string(content)
-	return answer.Request.URL
+	return response.Request.URL
 }
 
 // The reference of the API has each problem, and the routes with their fields.

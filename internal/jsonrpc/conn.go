@@ -25,9 +25,9 @@ var ErrClosed = errors.New("the other side ended the connection")
 type Handler interface {
 	// Notified handles a notification.
 	Notified(method string, params json.RawMessage)
-	// Asked begins to handle a request. The returned function runs in its own goroutine and returns the
+	// HandleRequest begins to handle a request. The returned function runs in its own goroutine and returns the
 	// response. Its context ends when the other side ends or cancels the request.
-	Asked(method string, params json.RawMessage) func(ctx context.Context) (any, *Error)
+	HandleRequest(method string, params json.RawMessage) func(ctx context.Context) (any, *Error)
 }
 
 // Conn is a JSON-RPC connection. Both sides can send requests. Its methods can be called from any goroutine.
@@ -112,7 +112,7 @@ func (c *Conn) serve(m Message) {
 	c.mu.Lock()
 	c.serving[string(m.ID)] = cancel
 	c.mu.Unlock()
-	respond := c.handler.Asked(m.Method, m.Params)
+	respond := c.handler.HandleRequest(m.Method, m.Params)
 	go func() {
 		defer cancel()
 		result, failed := respond(ctx)

@@ -18,7 +18,7 @@ func (p *peer) Notified(method string, params json.RawMessage) {
 	p.seen = append(p.seen, method+string(params))
 }
 
-func (p *peer) Asked(method string, params json.RawMessage) func(context.Context) (any, *Error) {
+func (p *peer) HandleRequest(method string, params json.RawMessage) func(context.Context) (any, *Error) {
 	p.seen = append(p.seen, method+"?")
 	return func(context.Context) (any, *Error) {
 		if method != "echo" {

@@ -59,7 +59,7 @@ func TestErrorOfAnotherForm(t *testing.T) {
 // waiter responds to a request when its context has ended.
 type waiter struct{ peer }
 
-func (*waiter) Asked(_ string, params json.RawMessage) func(context.Context) (any, *Error) {
+func (*waiter) HandleRequest(_ string, params json.RawMessage) func(context.Context) (any, *Error) {
 	return func(ctx context.Context) (any, *Error) {
 		<-ctx.Done()
 		return params, nil

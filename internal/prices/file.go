@@ -48,7 +48,7 @@ func Parse(text []byte) (*Table, error) {
 	var entries map[string]json.RawMessage
 	if err := json.Unmarshal(text, &entries); err != nil {
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return nil, fmt.Errorf("%s: %w", placeOf(text, int(syntax.Offset)-1), err)
+			return nil, fmt.Errorf("%s: %w", positionOf(text, int(syntax.Offset)-1), err)
 		}
 		return nil, errors.New("must be a JSON object with an entry for each model, such as " + example)
 	}
@@ -124,15 +124,15 @@ func checkText(text []byte) error {
 	for at := 0; at < len(text); {
 		char, size := utf8.DecodeRune(text[at:])
 		if char == 0 || char == utf8.RuneError && size == 1 {
-			return fmt.Errorf("%s: the text is not in UTF-8", placeOf(text, at))
+			return fmt.Errorf("%s: the text is not in UTF-8", positionOf(text, at))
 		}
 		at += size
 	}
 	return nil
 }
 
-// placeOf returns the line and the column of the byte with an index.
-func placeOf(text []byte, at int) string {
+// positionOf returns the line and the column of the byte with an index.
+func positionOf(text []byte, at int) string {
 	before := text[:max(0, at)]
 	line := before[bytes.LastIndexByte(before, '\n')+1:]
 	return fmt.Sprintf("line %d, column %d", bytes.Count(before, []byte("\n"))+1, utf8.RuneCount(line)+1)

@@ -45,7 +45,7 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 	}
 }
 
-func TestErrorsNameThePlace(t *testing.T) {
+func TestErrorsNameThePosition(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"": "line 1, column 1: unexpected end",

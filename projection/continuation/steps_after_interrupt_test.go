@@ -30,14 +30,14 @@ func (l memoryLog) Transcript(*Run) (projection.Fold, error) {
 // findAfter returns what a run continues after another run with the same decision has stored these records.
 func findAfter(records ...string) (reads.EarlierSteps, error) {
 	const started = `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"ok","status":"resolved"}]}}`
-	asker := &Run{ID: "a", Status: event.StatusWaiting, Tail: 1}
-	failed := &Run{ID: "b", Follows: asker, Status: event.StatusLost, Resumes: true, Tail: event.Offset(1 + len(records))}
-	present := &Run{ID: "r", Follows: asker, Status: event.StatusRunning, Resumes: true, Tail: 1}
-	log := memoryLog{asker: {`{"type":"RUN_FINISHED","outcome":{"interrupts":[{"id":"ok"}]}}`}, failed: {started}, present: {started}}
+	interrupted := &Run{ID: "a", Status: event.StatusWaiting, Tail: 1}
+	failed := &Run{ID: "b", Follows: interrupted, Status: event.StatusLost, Resumes: true, Tail: event.Offset(1 + len(records))}
+	present := &Run{ID: "r", Follows: interrupted, Status: event.StatusRunning, Resumes: true, Tail: 1}
+	log := memoryLog{interrupted: {`{"type":"RUN_FINISHED","outcome":{"interrupts":[{"id":"ok"}]}}`}, failed: {started}, present: {started}}
 	for _, r := range records {
 		log[failed] = append(log[failed], `{"type":"RAW","source":"runlog.record","event":`+r+`}`)
 	}
-	return Find(log, []*Run{asker, failed, present}, present)
+	return Find(log, []*Run{interrupted, failed, present}, present)
 }
 
 func TestFailureInAnEarlierAttemptDoesNotStay(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // in a user message, and a thinking block needs its signature.
 //
 // The input is a list of groups, each a message with its tool calls and their results. A "restored" reply is sent as the model has written
-// it, and not rebuilt from the transcript: see [Answer].
+// it, and not rebuilt from the transcript: see [Reply].
 
 // anthropicMaxID is the longest id of a tool call that Amazon Bedrock accepts. The table of formats in prompt.go uses it.
 const anthropicMaxID = 64

@@ -10,7 +10,7 @@ import (
 )
 
 // A transcript lacks parts of a model's reply, such as signatures and citations. So a later prompt for the same model gets the original
-// reply from its step record instead. This is called restoring the reply: see [Answer]. This file does it for Anthropic, where the
+// reply from its step record instead. This is called restoring the reply: see [Reply]. This file does it for Anthropic, where the
 // "pieces" of a reply are content blocks. A record has the response's "body", or the "frames" of a streamed response.
 
 // anthropicPieces returns the content blocks of a stored reply, without blank texts. A streamed reply is stored as frames.

@@ -30,16 +30,16 @@ func TestFilesReachTheModel(t *testing.T) {
 			source = withText(withText(source, "type", "file"), "provider", c.from)
 		}
 		content := fmt.Sprintf(`"content":[{"type":%q,"source":%s}]`, c.kind, source)
-		question, sum := `{"id":"u","role":"user",`+content+`}`, sha256.Sum256([]byte("u"))
+		userMessage, sum := `{"id":"u","role":"user",`+content+`}`, sha256.Sum256([]byte("u"))
 		check := func(messages string, o Options, want string) {
 			if got := array(Convert(objects([]byte("["+messages+"]")), c.format, o).Messages...); !strings.Contains(string(got), want) {
 				t.Errorf("%s, %+v:\ngot  %s\nwant %s", c.format, o, got, want)
 			}
 		}
-		check(question, Options{}, c.want)
+		check(userMessage, Options{}, c.want)
 		check(calling("{}", content), Options{}, c.want)
-		check(question, Options{LeftOut: map[string]bool{fmt.Sprintf("%x.0", sum[:4]): true}}, leftOutNote)
-		check(question, Options{ChatFilesOnly: true}, "[left out: "+c.kind)
+		check(userMessage, Options{LeftOut: map[string]bool{fmt.Sprintf("%x.0", sum[:4]): true}}, leftOutNote)
+		check(userMessage, Options{ChatFilesOnly: true}, "[left out: "+c.kind)
 	}
 }
 

@@ -2,7 +2,7 @@
 // Responses, for Anthropic and for Gemini, and Markdown for people.
 //
 // Unlike the projections, it decodes texts. Providers reject half of a surrogate pair, so it becomes U+FFFD. A model's own
-// [Answer], which is its stored reply, keeps its bytes.
+// [Reply], which is its stored reply, keeps its bytes.
 //
 // Begin with [Convert] in prompt.go. It decodes the messages (message.go, content_parts.go), pairs each call with its result
 // (prompt_tool_calls.go), and restores the model's own replies (model_reply*.go). Each format then has a file that writes it, such as

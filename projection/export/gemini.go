@@ -8,7 +8,7 @@ import (
 
 // This file converts a conversation to a prompt for Gemini's generateContent API, which calls a message a "content". The input is a list of
 // groups, each a message with its tool calls and their results. A group with an original is a reply that is sent as the model has written
-// it: see [Answer]. Other groups are first flattened into [entry] values.
+// it: see [Reply]. Other groups are first flattened into [entry] values.
 
 // geminiContent is one content. It joins neighbouring messages with the same role, because all results for a reply must be in one
 // content.

@@ -9,7 +9,7 @@ import (
 )
 
 // A transcript lacks parts of a model's reply, such as thought signatures. So a later prompt for the same model gets the original reply
-// from its step record instead. This is called restoring the reply: see [Answer]. This file does it for Gemini, where the "pieces" of a
+// from its step record instead. This is called restoring the reply: see [Reply]. This file does it for Gemini, where the "pieces" of a
 // reply are its parts. A record has the response's "body", or the "frames" of a streamed response.
 
 // geminiFields are the fields that a part may have in a prompt, each with its own fields. Google's SDK for Python accepts

@@ -27,13 +27,13 @@ func TestMarkdownKeepsTextInItsBlock(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		for range 20 {
 			content, name, result := texts.Draw(t, "said"), texts.Draw(t, "name"), "x"+texts.Draw(t, "result")+"x"
-			asked := "x" + texts.Draw(t, "asked") + "x"
+			prompt := "x" + texts.Draw(t, "asked") + "x"
 			if rapid.Bool().Draw(t, "begins with markup") {
-				asked = texts.Draw(t, "beginning") + asked
+				prompt = texts.Draw(t, "beginning") + prompt
 			}
 			call := map[string]any{"id": "c", "function": map[string]string{"name": name, "arguments": texts.Draw(t, "arguments")}}
 			b := Markdown(Conversation{Kind: "Run", ID: name, Messages: []json.RawMessage{
-				encode(map[string]any{"role": "user", "content": asked}),
+				encode(map[string]any{"role": "user", "content": prompt}),
 				encode(map[string]any{"role": "assistant", "content": content, "toolCalls": []any{call}}),
 				encode(map[string]string{"role": "tool", "toolCallId": "c", "content": result}),
 			}})
@@ -42,7 +42,7 @@ func TestMarkdownKeepsTextInItsBlock(t *testing.T) {
 			if !ok || string(last.Lines().Value(b)) != printable(result)+"\n" {
 				t.Fatalf("the result is not the last block:\n%s", b)
 			}
-			checkStructure(t, doc, b, asked)
+			checkStructure(t, doc, b, prompt)
 			_ = ast.Walk(doc, func(n ast.Node, _ bool) (ast.WalkStatus, error) {
 				if n.Kind() == ast.KindHTMLBlock || n.Kind() == ast.KindRawHTML {
 					t.Fatalf("HTML in:\n%s", b)
@@ -54,7 +54,7 @@ func TestMarkdownKeepsTextInItsBlock(t *testing.T) {
 }
 
 // checkStructure checks a document with a title, a user's text, a reply and a call.
-func checkStructure(t *rapid.T, doc ast.Node, b []byte, asked string) {
+func checkStructure(t *rapid.T, doc ast.Node, b []byte, prompt string) {
 	var levels []int
 	var shown []string
 	for n := doc.FirstChild(); n != nil; n = n.NextSibling() {
@@ -74,7 +74,7 @@ func checkStructure(t *rapid.T, doc ast.Node, b []byte, asked string) {
 	if !slices.Equal(levels, []int{1, 2, 2, 3}) {
 		t.Fatalf("headings of the levels %v in:\n%s", levels, b)
 	}
-	if got := strings.Join(shown, " "); !slices.Equal(strings.Fields(got), strings.Fields(printable(asked))) {
+	if got := strings.Join(shown, " "); !slices.Equal(strings.Fields(got), strings.Fields(printable(prompt))) {
 		t.Fatalf("the user's text is shown as %q:\n%s", got, b)
 	}
 }

@@ -15,13 +15,13 @@ import (
 //
 // If the record shares texts with the events before it, that value is wrapped: "value":{"runlog.shared":{…}},"emitted":3.
 
-// Answer is a model's reply as the model has sent it, from the record of its step. Unlike the transcript, it has what only that
+// Reply is a model's reply as the model has sent it, from the record of its step. Unlike the transcript, it has what only that
 // model understands: signatures, reasoning, phases, compaction and unusual ids. A later prompt for the same model gets it
 // instead of the transcript's messages. This is called restoring the reply.
-type Answer struct {
-	// MessageID identifies the reply. The ids of its messages in the transcript begin with it: see [AnswerIDsOf].
+type Reply struct {
+	// MessageID identifies the reply. The ids of its messages in the transcript begin with it: see [ReplyIDsOf].
 	MessageID string
-	// Emitted is the number of events directly before the record that have texts of the reply. See [Answer.WithTexts].
+	// Emitted is the number of events directly before the record that have texts of the reply. See [Reply.WithTexts].
 	Emitted int
 
 	format Format
@@ -32,9 +32,9 @@ type Answer struct {
 // modelStep matches the name of a step that calls a model.
 var modelStep = regexp.MustCompile(`(^|/)model:[^/]*$`)
 
-// ReadAnswer reads the event of a step record, which must be valid JSON. ok reports whether the record has a reply of this model in this
-// format. If the reply has Emitted > 0, it shares memory with raw until [Answer.WithTexts] is called.
-func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
+// ReadReply reads the event of a step record, which must be valid JSON. ok reports whether the record has a reply of this model in this
+// format. If the reply has Emitted > 0, it shares memory with raw until [Reply.WithTexts] is called.
+func ReadReply(raw []byte, format Format, model string) (a Reply, ok bool) {
 	record := field(raw, "event")
 	if !modelStep.MatchString(text(record, "step")) {
 		return a, false
@@ -72,16 +72,16 @@ func nameInPath(model string) string {
 }
 
 // withPieces returns the reply with a copy of what a prompt needs from the complete value of its record.
-func (a Answer) withPieces(value []byte) Answer {
+func (a Reply) withPieces(value []byte) Reply {
 	pieces := formatSpecs[a.format].pieces(value)
 	for i, piece := range pieces {
 		pieces[i] = slices.Clip(bytes.Clone(piece))
 	}
-	return Answer{MessageID: a.MessageID, format: a.format, pieces: pieces}
+	return Reply{MessageID: a.MessageID, format: a.format, pieces: pieces}
 }
 
 // Size returns the number of bytes that the reply has.
-func (a Answer) Size() int {
+func (a Reply) Size() int {
 	const sliceBytes = 24 // the size of a slice header
 	size := len(a.value) + sliceBytes*cap(a.pieces)
 	for _, piece := range a.pieces {

@@ -7,12 +7,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// This file finds the stored reply ([Answer]) to which a message of the transcript belongs. The ids say it: the reply "r1-2-0" is
+// This file finds the stored reply ([Reply]) to which a message of the transcript belongs. The ids say it: the reply "r1-2-0" is
 // from the run "r1" at epoch 2, and its messages have ids such as "r1-2-0-1".
 
-// AnswerIDs returns one list for each message: the candidates for the [Answer.MessageID] of the reply that it is a part of.
+// ReplyIDs returns one list for each message: the candidates for the [Reply.MessageID] of the reply that it is a part of.
 // The list is nil for a message that cannot be from a model, such as a user's.
-func AnswerIDs(messages []json.RawMessage) (ids [][]string) {
+func ReplyIDs(messages []json.RawMessage) (ids [][]string) {
 	for _, m := range decode(messages) {
 		ids = append(ids, m.replyIDs())
 	}
@@ -25,19 +25,19 @@ func (m *message) replyIDs() []string {
 	if m.role != "assistant" && m.role != "activity" {
 		return nil
 	}
-	return AnswerIDsOf(m.id)
+	return ReplyIDsOf(m.id)
 }
 
-// AnswerIDsOf is [AnswerIDs] for the id of one assistant message. That id is usually the reply's id with a hyphen and a number. In older
+// ReplyIDsOf is [ReplyIDs] for the id of one assistant message. That id is usually the reply's id with a hyphen and a number. In older
 // records, the first message has no number. So both readings are returned.
-func AnswerIDsOf(id string) []string {
+func ReplyIDsOf(id string) []string {
 	rest, _ := cutNumber(id)
 	return []string{id, rest}
 }
 
-// RunOfAnswer returns the run that an [Answer.MessageID] names, or "" if the id has another form. The form is the id of the run,
+// RunOfReply returns the run that a [Reply.MessageID] names, or "" if the id has another form. The form is the id of the run,
 // an epoch and a number, joined with hyphens.
-func RunOfAnswer(id string) event.RunID {
+func RunOfReply(id string) event.RunID {
 	id, _ = cutNumber(id)
 	if run, found := cutNumber(id); found {
 		return event.RunID(run)

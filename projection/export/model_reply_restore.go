@@ -6,7 +6,7 @@ import (
 )
 
 // A transcript shows a model's reply as several messages, and lacks what only that model understands, such as signatures. This file
-// replaces those messages by the original reply from the step record, an [Answer]. That is "restoring".
+// replaces those messages by the original reply from the step record, a [Reply]. That is "restoring".
 //
 // For example, a transcript has a reasoning message, the text "Let me look", and a message with the call c1. Each is a [messageGroup],
 // and c1 with its result is an [exchange]. The original has three "pieces" in the provider's format: signed thinking, the text and
@@ -23,7 +23,7 @@ type originalReply struct {
 }
 
 // restore replaces the groups of each reply with one group that has the original.
-func (f formatSpec) restore(groups []messageGroup, replies []Answer) []messageGroup {
+func (f formatSpec) restore(groups []messageGroup, replies []Reply) []messageGroup {
 	if len(replies) == 0 {
 		return groups
 	}
@@ -67,7 +67,7 @@ func replaceGroups(groups []messageGroup, replacements []*messageGroup) []messag
 
 // replacements returns, for each group, the merged group of the restored reply to which it belongs, or nil. All groups of one reply get
 // the same pointer.
-func (f formatSpec) replacements(groups []messageGroup, replies []Answer) []*messageGroup {
+func (f formatSpec) replacements(groups []messageGroup, replies []Reply) []*messageGroup {
 	pieces, indexes := make(map[string][]json.RawMessage, len(replies)), make(map[string][]int, len(replies))
 	for _, a := range replies {
 		pieces[a.MessageID] = a.pieces

@@ -12,7 +12,7 @@ import (
 // reference instead of each such text, and this file resolves these. For example, {"runlog.textAt":[0,"delta"]} stands for the field
 // "delta" of the first of the events.
 
-// The limits of [Answer.WithTexts]. Without them, a small record could repeat a large text very often.
+// The limits of [Reply.WithTexts]. Without them, a small record could repeat a large text very often.
 const (
 	maxReferences  = 1024
 	maxSharedBytes = 64 << 20
@@ -21,7 +21,7 @@ const (
 
 // WithTexts returns the reply with the texts of its events instead of the references to them. It reports whether the events
 // have all of these texts.
-func (a Answer) WithTexts(events []json.RawMessage) (Answer, bool) {
+func (a Reply) WithTexts(events []json.RawMessage) (Reply, bool) {
 	if a.Emitted == 0 {
 		return a, true
 	}

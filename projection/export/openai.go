@@ -7,7 +7,7 @@ import (
 
 // This file converts a conversation to a prompt for OpenAI's Chat Completions API, which many other providers serve too. Names that begin
 // with "chat" refer to that API. The input is a list of groups, each a message with its tool calls and their results. A group with an
-// original is a reply that is sent as the model has written it: see [Answer]. Other groups are first flattened into [entry] values.
+// original is a reply that is sent as the model has written it: see [Reply]. Other groups are first flattened into [entry] values.
 
 // openAIMaxID is the limit for the id of a call.
 const openAIMaxID = 40

@@ -10,7 +10,7 @@ import (
 )
 
 // A transcript lacks parts of a model's reply, such as the provider's own reasoning fields. So a later prompt for the same model gets the
-// original reply from its step record instead. This is called restoring the reply: see [Answer]. This file does it for Chat Completions,
+// original reply from its step record instead. This is called restoring the reply: see [Reply]. This file does it for Chat Completions,
 // where a reply has only one "piece": the assistant message. A record has the response's "body", or the "frames" of a streamed response.
 
 // chatFields are the fields that an assistant's message may have in a prompt. Servers add others to their replies, and reject
@@ -70,10 +70,10 @@ func chatReply(g messageGroup) json.RawMessage {
 
 // addEmptyReasoning adds an empty reasoning_content to the first assistant message, if any stored reply has that field. After a summary,
 // that message can be runlog's own, and DeepSeek can require the field in all assistant messages.
-func addEmptyReasoning(messages []json.RawMessage, replies []Answer) {
+func addEmptyReasoning(messages []json.RawMessage, replies []Reply) {
 	hasField := func(m json.RawMessage) bool { return stringBody(m, "reasoning_content") != nil }
 	at := slices.IndexFunc(messages, func(m json.RawMessage) bool { return roleOf(m) == "assistant" })
-	if at >= 0 && !hasField(messages[at]) && slices.ContainsFunc(replies, func(a Answer) bool { return slices.ContainsFunc(a.pieces, hasField) }) {
+	if at >= 0 && !hasField(messages[at]) && slices.ContainsFunc(replies, func(a Reply) bool { return slices.ContainsFunc(a.pieces, hasField) }) {
 		messages[at] = withText(messages[at], "reasoning_content", "")
 	}
 }

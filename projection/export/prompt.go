@@ -11,7 +11,7 @@ import (
 // the providers. Convert works in three stages:
 //
 //  1. It joins each message with its tool calls and their results into a [messageGroup].
-//  2. It "restores" the model's replies. The record of a model's step has the reply as the provider has sent it (an [Answer]),
+//  2. It "restores" the model's replies. The record of a model's step has the reply as the provider has sent it (a [Reply]),
 //     with signatures and reasoning that the transcript lacks. That original replaces the messages that show it.
 //  3. The format's writer turns the groups into the provider's JSON.
 //
@@ -68,7 +68,7 @@ var formatSpecs = map[Format]formatSpec{
 type Prompt struct {
 	// System is the text of the system and developer messages, for Anthropic and Gemini.
 	System string
-	// Messages are also the input of Responses, and the contents of Gemini. They can share bytes with [Options.Answers].
+	// Messages are also the input of Responses, and the contents of Gemini. They can share bytes with [Options.Replies].
 	Messages []json.RawMessage
 	// Pictures has the ids of the activities whose pictures are shown in a message of the user.
 	Pictures []string
@@ -76,8 +76,8 @@ type Prompt struct {
 
 // Options adapt a prompt to one model.
 type Options struct {
-	// Answers are stored replies. They replace the messages that show them, and must have the format of the prompt.
-	Answers []Answer
+	// Replies are stored replies. They replace the messages that show them, and must have the format of the prompt.
+	Replies []Reply
 	// LeftOut has the attachments that a model has rejected, and that a short text replaces. A key is the first 4 bytes of the SHA-256 of a
 	// message's id in hex, a dot, and the index of the content part.
 	LeftOut map[string]bool
@@ -99,7 +99,7 @@ func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
 	if o.ChatFilesOnly {
 		f.accepts = chatAccepts
 	}
-	groups := f.restore(groupsOf(messages, f.maxID), o.Answers)
+	groups := f.restore(groupsOf(messages, f.maxID), o.Replies)
 	groups = slices.DeleteFunc(groups, func(g messageGroup) bool {
 		return g.role == "activity" && !slices.ContainsFunc(g.parts(), part.isImage)
 	})
@@ -118,7 +118,7 @@ func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
 	p.System, p.Messages = f.write(groups, o.Alternate)
 	// DeepSeek can require reasoning_content in each assistant message, and runlog's own reply after a summary has none.
 	if o.AfterSummary && format == FormatOpenAI {
-		addEmptyReasoning(p.Messages, o.Answers)
+		addEmptyReasoning(p.Messages, o.Replies)
 	}
 	return p
 }

@@ -14,16 +14,16 @@ func recordOf(format Format, fields string) string {
 // promptOf converts a list of messages with the reply in a record.
 func promptOf(format Format, messages, record string) string {
 	var o Options
-	a, ok := ReadAnswer([]byte(record), format, "m")
+	a, ok := ReadReply([]byte(record), format, "m")
 	if ok && a.Emitted > 0 {
 		a, ok = a.WithTexts(objects([]byte(`[{"delta":"Hi"}]`)))
 	}
 	if ok {
-		o.Answers = []Answer{a}
+		o.Replies = []Reply{a}
 	}
-	before := fmt.Sprint(o.Answers)
+	before := fmt.Sprint(o.Replies)
 	p := Convert(objects([]byte("["+messages+"]")), format, o)
-	if fmt.Sprint(o.Answers) != before {
+	if fmt.Sprint(o.Replies) != before {
 		panic("the conversion has changed an answer, which a node shares between prompts")
 	}
 	return string(array(p.Messages...))
@@ -46,10 +46,10 @@ const (
 
 func output(items string) string { return `"body":{"output":[` + items + `]}` }
 
-var answerCases = []struct {
-	name                         string
-	format                       Format
-	messages, answer, has, lacks string
+var replyCases = []struct {
+	name                        string
+	format                      Format
+	messages, reply, has, lacks string
 }{
 	{"members of a prompt, with their bytes", FormatOpenAI, hi,
 		`"frames":[{"choices":[{"delta":{"channel":"x","content":"H\u0069","reasoning_details":[12345678901234567890,"\ud83c<"]}}]}]`,
@@ -95,8 +95,8 @@ var answerCases = []struct {
 }
 
 func TestOriginalReplies(t *testing.T) {
-	for _, c := range answerCases {
-		if got := promptOf(c.format, c.messages, recordOf(c.format, c.answer)); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
+	for _, c := range replyCases {
+		if got := promptOf(c.format, c.messages, recordOf(c.format, c.reply)); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
 			t.Errorf("%s:\ngot  %s\nwant %s, without %s", c.name, got, c.has, c.lacks)
 		}
 	}
@@ -104,13 +104,13 @@ func TestOriginalReplies(t *testing.T) {
 
 // Each record gives a prompt that is valid JSON.
 func FuzzReply(f *testing.F) {
-	for i, c := range answerCases {
-		f.Add(uint(i), recordOf(c.format, c.answer))
+	for i, c := range replyCases {
+		f.Add(uint(i), recordOf(c.format, c.reply))
 	}
 	f.Add(uint(0), `{"event":{"step":"model:","emitted":1,"value":{"runlog.shared":{"format":"chat","model":"m","messageId":"a",`+
 		`"body":{"choices":[{"message":{"content":{"runlog.textAt":[0,"delta"]}}}]}}}}}`)
 	f.Fuzz(func(t *testing.T, n uint, record string) {
-		if c := answerCases[n%uint(len(answerCases))]; json.Valid([]byte(record)) {
+		if c := replyCases[n%uint(len(replyCases))]; json.Valid([]byte(record)) {
 			if got := promptOf(c.format, c.messages, record); !json.Valid([]byte(got)) {
 				t.Errorf("got %s", got)
 			}
@@ -119,13 +119,13 @@ func FuzzReply(f *testing.F) {
 }
 
 func TestOnlyTheCurrentTurnOfAPromptGetsGeminisPlaceholder(t *testing.T) {
-	const question = `{"role":"user","content":"Pay"}`
-	paid := question + "," + calling("{}", `"content":"paid"`)
+	const userMessage = `{"role":"user","content":"Pay"}`
+	paid := userMessage + "," + calling("{}", `"content":"paid"`)
 	for _, c := range []struct {
 		messages string
 		isPrompt bool
 		want     int
-	}{{paid + "," + paid, true, 1}, {paid + "," + question, true, 0}, {paid, false, 0}} {
+	}{{paid + "," + paid, true, 1}, {paid + "," + userMessage, true, 0}, {paid, false, 0}} {
 		got := array(Convert(objects([]byte("["+c.messages+"]")), FormatGemini, Options{Alternate: c.isPrompt}).Messages...)
 		if strings.Count(string(got), noSignature) != c.want {
 			t.Errorf("want %d placeholders: %s", c.want, got)

@@ -4,7 +4,7 @@ import "encoding/json"
 
 // This file converts a conversation to a prompt for OpenAI's Responses API, which takes a list of items: messages, tool calls and their
 // outputs. The conversation is a list of groups, each a message with its tool calls and their results. A group with an original is a reply
-// that is sent as the model has written it: see [Answer]. Other groups are first flattened into [entry] values.
+// that is sent as the model has written it: see [Reply]. Other groups are first flattened into [entry] values.
 
 // writeResponses returns the input for the Responses API. System messages stay among the items, so the first result, the system
 // prompt, is empty. With alternate, placeholders make the user begin and the roles alternate.

@@ -6,7 +6,7 @@ import (
 )
 
 // A transcript lacks parts of a model's reply, such as encrypted reasoning. So a later prompt for the same model gets the original reply
-// from its step record instead: see [Answer]. This file reads and writes such a reply for OpenAI's Responses API, where the "pieces"
+// from its step record instead: see [Reply]. This file reads and writes such a reply for OpenAI's Responses API, where the "pieces"
 // of a reply are its output items.
 //
 // For example, the record has the items reasoning, message and function_call. The prompt gets these three, and then a

@@ -21,12 +21,12 @@ const openAIEncrypted = "gAAAAA"
 const signatureDepth = 8
 
 // HasSignedThinking reports whether the reply can have Anthropic's signed thinking.
-func (a Answer) HasSignedThinking() bool {
+func (a Reply) HasSignedThinking() bool {
 	return slices.ContainsFunc(a.pieces, func(piece json.RawMessage) bool { return containsSignature(piece, signatureDepth) })
 }
 
 // WithoutThinking returns a copy of a reply in Anthropic's format, without its thinking.
-func (a Answer) WithoutThinking() Answer {
+func (a Reply) WithoutThinking() Reply {
 	a.pieces = slices.DeleteFunc(slices.Clone(a.pieces), func(piece json.RawMessage) bool {
 		return block{Type: text(piece, "type")}.isThinking()
 	})

@@ -42,7 +42,7 @@ func TestSignedThinkingInReplies(t *testing.T) {
 		`{"reasoning_details":[{"type":"reasoning.encrypted"}]}`:                true,
 		`{"reasoning_details":[{"signature":"x","format":"google-gemini-v1"}]}`: false,
 	} {
-		if (Answer{pieces: []json.RawMessage{[]byte(piece)}}).HasSignedThinking() != signed {
+		if (Reply{pieces: []json.RawMessage{[]byte(piece)}}).HasSignedThinking() != signed {
 			t.Errorf("%s: want %t", piece, signed)
 		}
 	}

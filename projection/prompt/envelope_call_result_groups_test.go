@@ -11,21 +11,21 @@ import (
 func TestEnvelopeMessageGroups(t *testing.T) {
 	t.Parallel()
 	const (
-		answer = `{"id":"a","role":"assistant","content":"yes"}`
-		call   = `{"id":"m","role":"assistant","toolCalls":[{"id":"c","function":{"name":"f"}}]},`
+		reply = `{"id":"a","role":"assistant","content":"yes"}`
+		call  = `{"id":"m","role":"assistant","toolCalls":[{"id":"c","function":{"name":"f"}}]},`
 	)
 	for _, c := range []struct {
 		name                 string
 		format               EnvelopeFormat
 		messages, has, lacks string
 	}{
-		{"an empty message is left out", EnvelopeAGUI, `{"id":"empty","role":"assistant"},` + answer, "yes", "empty"},
+		{"an empty message is left out", EnvelopeAGUI, `{"id":"empty","role":"assistant"},` + reply, "yes", "empty"},
 		{"a result always has content", EnvelopeAGUI, call + `{"id":"r","role":"tool","toolCallId":"c"}`, `"content":""`, "unanswered"},
 		{"a repeated call is left out", EnvelopeText, `{"role":"assistant","toolCalls":[{"id":"call-without-id-2","function":{"name":"f"}},{"function":{"name":"g"}}]}`, "of f]", "of g]"},
 		{"an error is cut", EnvelopeText, call + `{"id":"r","role":"tool","toolCallId":"c","error":"LONG end"}`, "[error] xxx", "x end"},
 		{"cut arguments lose their signature", EnvelopeAGUI,
 			`{"id":"m","role":"assistant","toolCalls":[{"id":"c","encryptedValue":"signed","function":{"arguments":["LONG"]}}]}`, `{\"cut\":`, "signed"},
-		{"a text has no reasoning", EnvelopeText, `{"id":"r","role":"reasoning","content":"why","encryptedValue":"e"},` + answer, "yes", "why"},
+		{"a text has no reasoning", EnvelopeText, `{"id":"r","role":"reasoning","content":"why","encryptedValue":"e"},` + reply, "yes", "why"},
 		{"an older message is not cut to a few words", EnvelopeText,
 			`{"id":"u","role":"user","content":"LONG"},{"id":"v","role":"user","content":"` + strings.Repeat("y", 1000) + `"}`, "1 older", "xxx"},
 		{"only instructions stay at the start", EnvelopeOpenAI,

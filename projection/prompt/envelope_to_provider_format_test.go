@@ -112,8 +112,8 @@ func TestOpenAIMessageHasAtMost128Calls(t *testing.T) {
 
 func TestChangedConversationHasNoSignedThinking(t *testing.T) {
 	t.Parallel()
-	question := `{"id":"u","role":"user","content":"` + strings.Repeat("word ", 2000) + `"}`
-	fold := snapshotOf(question, `{"id":"k","role":"reasoning","content":"hm","encryptedValue":"signed"}`, `{"id":"a","role":"assistant","content":"yes"}`)
+	userMessage := `{"id":"u","role":"user","content":"` + strings.Repeat("word ", 2000) + `"}`
+	fold := snapshotOf(userMessage, `{"id":"k","role":"reasoning","content":"hm","encryptedValue":"signed"}`, `{"id":"a","role":"assistant","content":"yes"}`)
 	for chars, want := range map[int]bool{DefaultEnvelopeChars: true, 4000: false, MinEnvelopeChars + 200: false} {
 		if got := envelopeJSON(mustEnvelope(t, fold, chars, EnvelopeAnthropic)); bytes.Contains(got, []byte("signed")) != want || !bytes.Contains(got, []byte("yes")) {
 			t.Errorf("with %d characters: %.300s", chars, got)

@@ -16,10 +16,10 @@ import (
 // pinnedChars, and the files are put back afterwards. Files also have a separate budget in bytes.
 //
 // A prompt is normally made from the transcript. But a model's reply can also be stored as the model has sent it, with its
-// reasoning ([export.Answer]). The prompt then has this original instead of the transcript's messages: the reply is "restored".
+// reasoning ([export.Reply]). The prompt then has this original instead of the transcript's messages: the reply is "restored".
 
 // fitPrompt returns the groups that a prompt keeps. replies are the replies that the prompt can restore.
-func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []messageGroup {
+func (p Packing) fitPrompt(groups []messageGroup, replies []export.Reply) []messageGroup {
 	// [Packing.fit] does the shortening, with the sizes that its first argument measures. A providerWriter measures the messages
 	// as text in the provider's format. A promptSizer also counts reasoning, and has an estimate for each binary file.
 	w := providerWriter(p.Format)
@@ -43,7 +43,7 @@ func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []mes
 // withSentReasoning returns a copy of the groups for measuring the prompt. In the copy, the field reasoning has only the
 // reasoning that restored replies add to the prompt. One reply can span several groups. Its last group gets all its reasoning,
 // because keeping that group can restore the whole reply.
-func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answer) []messageGroup {
+func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Reply) []messageGroup {
 	// lastGroups has a key for each restored reply. Its value is nil until the backward walk reaches the reply's last group.
 	out, lastGroups := slices.Clone(groups), make(map[string]*messageGroup, len(replies))
 	for _, a := range replies {
@@ -74,11 +74,11 @@ func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answe
 	return out
 }
 
-// replyIDs returns the values of [export.Answer.MessageID] that the group's reply can have.
+// replyIDs returns the values of [export.Reply.MessageID] that the group's reply can have.
 func (g messageGroup) replyIDs() []string {
 	for _, m := range g.messages {
 		if m.Role == chat.RoleAssistant {
-			return export.AnswerIDsOf(jsonbytes.Decoded(m.ID))
+			return export.ReplyIDsOf(jsonbytes.Decoded(m.ID))
 		}
 	}
 	return nil

@@ -29,20 +29,20 @@ func chatWithFiles(lists ...string) projection.Fold {
 
 func TestFilesInAPromptWithALimit(t *testing.T) {
 	t.Parallel()
-	pdf, question := filePart("document", "application/pdf", "BILL", 40_000), `{"type":"text","text":"WHEN"}`
-	long := strings.Replace(question, "WHEN", "WHEN"+strings.Repeat(" so", 5000), 1)
+	pdf, userMessage := filePart("document", "application/pdf", "BILL", 40_000), `{"type":"text","text":"WHEN"}`
+	long := strings.Replace(userMessage, "WHEN", "WHEN"+strings.Repeat(" so", 5000), 1)
 	seen := regexp.MustCompile(`BILL|WHEN|NOTES|characters cut|left out: \w+`)
 	for name, c := range map[string]struct {
 		chat     []string
 		maxChars int
 		want     string
 	}{
-		"an older file counts as its estimate": {[]string{pdf, question}, 10_000, "BILL WHEN"},
-		"the newest file exceeds the limit":    {[]string{pdf, question + "," + pdf}, 1000, "WHEN BILL"},
+		"an older file counts as its estimate": {[]string{pdf, userMessage}, 10_000, "BILL WHEN"},
+		"the newest file exceeds the limit":    {[]string{pdf, userMessage + "," + pdf}, 1000, "WHEN BILL"},
 		"it takes the room of older turns":     {[]string{pdf, pdf}, 10_000, "BILL"},
-		"its text is cut":                      {[]string{long + "," + pdf + "," + question}, 2000, "WHEN characters cut BILL"},
+		"its text is cut":                      {[]string{long + "," + pdf + "," + userMessage}, 2000, "WHEN characters cut BILL"},
 		"it is a text file":                    {[]string{filePart("document", "text/plain", "Tk9URVMg", 8000)}, 1000, "NOTES"},
-		"no format takes it":                   {[]string{filePart("document", "application/zip", "BILL", 40_000), question}, 2000, "left out: document WHEN"},
+		"no format takes it":                   {[]string{filePart("document", "application/zip", "BILL", 40_000), userMessage}, 2000, "left out: document WHEN"},
 	} {
 		for format := range requestRules {
 			_, prompt, _ := promptOf(chatWithFiles(c.chat...), Packing{MaxChars: c.maxChars, Format: format, Weighed: true})

@@ -36,7 +36,7 @@ func (p Packing) ForPrompt(transcript, later projection.Fold) Rehydration {
 
 // ForPromptWith is ForPrompt for a host that has stored the model's original replies, which the conversion will put in. Here they
 // matter only for the size: if [Packing.Weighed] is set, their reasoning counts for the limit, as far as the transcript has it.
-func (p Packing) ForPromptWith(transcript, later projection.Fold, replies []export.Answer) Rehydration {
+func (p Packing) ForPromptWith(transcript, later projection.Fold, replies []export.Reply) Rehydration {
 	msgs := p.withToolErrors(projection.ViewOf(transcript).History())
 	groups := p.markWaitingCalls(transcript, groupsWith(msgs, activityGroup))
 	if p.rolesAlternate() {

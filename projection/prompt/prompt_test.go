@@ -20,33 +20,33 @@ import (
 // What a drawn chat consists of. # is a new number, and TEXT a text of any length. A chat can begin with any of them, because
 // older runs can be deleted.
 const (
-	drawnFile     = `{"type":"image","source":{"type":"url","value":"https://files.example/#.png"}}`
-	drawnQuestion = `{"type":"RUN_STARTED","input":{"messages":[{"id":"u#","role":"user","content":"TEXT"}]}}`
-	drawnAnswer   = `{"type":"TEXT_MESSAGE_CHUNK","messageId":"a#","delta":"TEXT"}`
-	drawnCall     = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c#","parentMessageId":"a#","toolCallName":"f#","delta":"{}"}`
-	drawnResult   = `{"type":"TOOL_CALL_RESULT","messageId":"r#","toolCallId":"c#","content":"TEXT"}`
-	drawnPause    = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q#","reason":"r","toolCallId":"c#"}]}}`
-	drawnResume   = `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q#","status":"resolved"}]}}`
+	drawnFile        = `{"type":"image","source":{"type":"url","value":"https://files.example/#.png"}}`
+	drawnUserMessage = `{"type":"RUN_STARTED","input":{"messages":[{"id":"u#","role":"user","content":"TEXT"}]}}`
+	drawnReply       = `{"type":"TEXT_MESSAGE_CHUNK","messageId":"a#","delta":"TEXT"}`
+	drawnCall        = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c#","parentMessageId":"a#","toolCallName":"f#","delta":"{}"}`
+	drawnResult      = `{"type":"TOOL_CALL_RESULT","messageId":"r#","toolCallId":"c#","content":"TEXT"}`
+	drawnPause       = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q#","reason":"r","toolCallId":"c#"}]}}`
+	drawnResume      = `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q#","status":"resolved"}]}}`
 )
 
 var happenings = map[string][]string{
-	"question":       {drawnQuestion},
-	"answer":         {drawnAnswer},
-	"named answer":   {strings.Replace(drawnAnswer, `"delta"`, `"name":"clerk","delta"`, 1)},
+	"question":       {drawnUserMessage},
+	"answer":         {drawnReply},
+	"named answer":   {strings.Replace(drawnReply, `"delta"`, `"name":"clerk","delta"`, 1)},
 	"thought":        {`{"type":"REASONING_MESSAGE_CHUNK","messageId":"t#","delta":"TEXT"}`, `{"type":"REASONING_ENCRYPTED_VALUE","subtype":"message","entityId":"t#","encryptedValue":"E"}`},
-	"tool":           {drawnAnswer, drawnCall, drawnResult},
+	"tool":           {drawnReply, drawnCall, drawnResult},
 	"two tools":      {drawnCall, strings.Replace(drawnCall, "c#", "d#", 1), drawnResult},
-	"failure":        {`{"type":"RUN_ERROR","message":"503"}`, drawnQuestion},
-	"stop":           {strings.Replace(drawnCall, "{}", "{", 1), `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`, drawnQuestion},
+	"failure":        {`{"type":"RUN_ERROR","message":"503"}`, drawnUserMessage},
+	"stop":           {strings.Replace(drawnCall, "{}", "{", 1), `{"type":"RUN_FINISHED","outcome":{"type":"cancelled"}}`, drawnUserMessage},
 	"approval":       {drawnCall, drawnPause, drawnResume, drawnResult},
-	"late approval":  {drawnCall, drawnPause, drawnQuestion, drawnResume, drawnResult},
-	"no approval":    {drawnCall, drawnPause, drawnQuestion},
-	"file":           {strings.Replace(drawnQuestion, `"TEXT"`, "["+drawnFile+"]", 1)},
+	"late approval":  {drawnCall, drawnPause, drawnUserMessage, drawnResume, drawnResult},
+	"no approval":    {drawnCall, drawnPause, drawnUserMessage},
+	"file":           {strings.Replace(drawnUserMessage, `"TEXT"`, "["+drawnFile+"]", 1)},
 	"file of a tool": {drawnCall, strings.Replace(drawnResult, `"TEXT"`, "["+drawnFile+"]", 1)},
 	"picture":        {`{"type":"ACTIVITY_SNAPSHOT","messageId":"p#","activityType":"file","content":{"url":"data:image/png;base64,Zm94"}}`},
-	"summary":        {drawnQuestion, `{"type":"ACTIVITY_SNAPSHOT","messageId":"s#","activityType":"runlog.summary","content":{"text":"So far","before":"u#"}}`},
-	"PDF":            {strings.Replace(drawnQuestion, `"TEXT"`, "["+filePart("document", "application/pdf", "BILL", 8000)+"]", 1)},
-	"voice":          {strings.Replace(drawnQuestion, `"TEXT"`, "["+filePart("audio", "audio/wav", "TALK", 8000)+"]", 1)},
+	"summary":        {drawnUserMessage, `{"type":"ACTIVITY_SNAPSHOT","messageId":"s#","activityType":"runlog.summary","content":{"text":"So far","before":"u#"}}`},
+	"PDF":            {strings.Replace(drawnUserMessage, `"TEXT"`, "["+filePart("document", "application/pdf", "BILL", 8000)+"]", 1)},
+	"voice":          {strings.Replace(drawnUserMessage, `"TEXT"`, "["+filePart("audio", "audio/wav", "TALK", 8000)+"]", 1)},
 	"screenshot":     {drawnCall, strings.Replace(drawnResult, `"TEXT"`, "["+filePart("image", "image/png", "SHOT", 8000)+"]", 1)},
 	"plain thought":  {`{"type":"REASONING_MESSAGE_CHUNK","messageId":"t#","delta":"TEXT"}`},
 	"built-in tool":  {strings.Replace(drawnCall, `"delta"`, `"metadata":{"providerTool":true},"delta"`, 1), drawnResult},
@@ -66,7 +66,7 @@ func drawChat(t *rapid.T, weighed bool) projection.Fold {
 		}
 	}
 	if rapid.Bool().Draw(t, "instructions") {
-		apply("Be brief.", strings.Replace(drawnQuestion, "user", "system", 1))
+		apply("Be brief.", strings.Replace(drawnUserMessage, "user", "system", 1))
 	}
 	for range rapid.IntRange(0, 25).Draw(t, "length") {
 		name := rapid.SampledFrom(slices.Sorted(maps.Keys(happenings))).Draw(t, "happening")
@@ -76,7 +76,7 @@ func drawChat(t *rapid.T, weighed bool) projection.Fold {
 			apply("", fmt.Sprintf(`{"type":"MESSAGES_SNAPSHOT","messages":%s}`, export.AppendArray(nil, slices.Delete(all, at, at+1))))
 		}
 	}
-	apply("And now?", drawnQuestion)
+	apply("And now?", drawnUserMessage)
 	if rapid.Bool().Draw(t, "ends with an approval") {
 		apply("paid", happenings["approval"]...)
 	}
@@ -131,11 +131,11 @@ func TestEveryPromptIsValid(t *testing.T) {
 
 func TestNotesCountForTheLimit(t *testing.T) {
 	t.Parallel()
-	var questions []string
+	var userMessages []string
 	for i := range 200 {
-		questions = append(questions, fmt.Sprintf(`{"id":"%d","role":"user","content":"?"}`, i))
+		userMessages = append(userMessages, fmt.Sprintf(`{"id":"%d","role":"user","content":"?"}`, i))
 	}
-	_, got, omitted := promptOf(snapshotOf(questions...), Packing{MaxChars: 10_000, Format: EnvelopeOpenAI})
+	_, got, omitted := promptOf(snapshotOf(userMessages...), Packing{MaxChars: 10_000, Format: EnvelopeOpenAI})
 	if len(got) > 10_000 || !strings.HasPrefix(got, fmt.Sprintf(`[{"role":"user","content":"[%d older messages`, omitted)) {
 		t.Errorf("%d characters: %.200s", len(got), got)
 	}

@@ -32,10 +32,10 @@ type ShortConversation struct {
 	// signature covers messages that the model no longer gets. This concerns Anthropic's thinking, and a signature of unknown
 	// origin counts as Anthropic's.
 	Older map[string]bool
-	// LastAnswer is the id of the last assistant message before the summary's event, also if the summary covers it. runlog can
+	// LastReply is the id of the last assistant message before the summary's event, also if the summary covers it. runlog can
 	// add a short reply after the summary, and in OpenAI's format this message shows which fields that reply needs. Only
 	// [SummarizedBranch] sets it.
-	LastAnswer string
+	LastReply string
 
 	fullTranscript projection.TranscriptView
 	newerRules     bool                   // the newer rules apply: those of [SummarizedBranch], not of [Summarized]
@@ -78,7 +78,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	if short.newerRules {
 		// Providers require the reasoning and the other parts of a reply beside its calls.
 		survivingCalls = withWholeReplies(covered, survivingCalls)
-		short.LastAnswer = lastReplyID(all[:summaryAt])
+		short.LastReply = lastReplyID(all[:summaryAt])
 	}
 	older := slices.DeleteFunc(append(survivingCalls, notCovered...), short.leavesOut)
 	if len(older) > 0 {

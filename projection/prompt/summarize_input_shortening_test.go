@@ -59,10 +59,10 @@ func TestALargeTurnIsShortenedForItsSummary(t *testing.T) {
 func TestThePreviousSummaryIsNeverShortened(t *testing.T) {
 	t.Parallel()
 	text := strings.Repeat("fact ", 1000)
-	summary, answer := &chat.Message{Role: chat.RoleUser, IsSummary: true}, &chat.Message{Role: chat.RoleAssistant}
+	summary, reply := &chat.Message{Role: chat.RoleUser, IsSummary: true}, &chat.Message{Role: chat.RoleAssistant}
 	summary.SetText(text)
-	answer.SetText(text)
-	if got := summaryInputOf([]*chat.Message{summary, answer}).within(3000); got[0].PlainText() != text || len(got[1].Text) < 1000 || len(got[1].Text) > 1500 {
+	reply.SetText(text)
+	if got := summaryInputOf([]*chat.Message{summary, reply}).within(3000); got[0].PlainText() != text || len(got[1].Text) < 1000 || len(got[1].Text) > 1500 {
 		t.Errorf("got %s", chat.AppendMessages(nil, got))
 	}
 }

@@ -81,8 +81,8 @@ func (b *Builder) Add(r event.Record) {
 	b.texts.add(r.Raw, kind)
 }
 
-// Answers returns the id of the first interrupt on which the run's input has a decision, or "".
-func (b *Builder) Answers() string { return b.resumedInterrupt }
+// ResumedInterrupt returns the id of the first interrupt on which the run's input has a decision, or "".
+func (b *Builder) ResumedInterrupt() string { return b.resumedInterrupt }
 
 // reserveSpan reports whether the run may have one more span, and counts it.
 func (b *Builder) reserveSpan() bool {

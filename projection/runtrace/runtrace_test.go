@@ -142,8 +142,8 @@ func TestRunWithoutSteps(t *testing.T) {
 35 1 {"type":"STEP_FINISHED","stepName":"plan"}
 36 1 {"type":"TOOL_CALL_CHUNK","toolCallId":"unanswered","toolCallName":"ask"}
 40 1 {"type":"RUN_FINISHED"}`)
-	if b.Answers() != "q" || !b.LacksCalls() {
-		t.Fatalf("it answers %q, and lacks calls: %v", b.Answers(), b.LacksCalls())
+	if b.ResumedInterrupt() != "q" || !b.LacksCalls() {
+		t.Fatalf("it answers %q, and lacks calls: %v", b.ResumedInterrupt(), b.LacksCalls())
 	}
 	b.AddEarlier(event.Record{Raw: []byte(`{"type":"TOOL_CALL_START","toolCallId":"approved","toolCallName":"pay"}`)})
 	expect(t, outline(b.Spans(traceparent.OfRun("r")), traceparent.SpanID{}, ""), `

@@ -72,8 +72,8 @@ func get(path string, header ...string) request { return request{"GET", path, ""
 
 func (r request) String() string { return fmt.Sprintf("%s %s %q", r.method, r.path, r.header) }
 
-// answer is what a client sees.
-type answer struct {
+// response is what a client sees.
+type response struct {
 	status int
 	header string // those that describe the content
 	body   string
@@ -81,18 +81,18 @@ type answer struct {
 	took   time.Duration
 }
 
-func (a answer) String() string {
+func (a response) String() string {
 	return fmt.Sprintf("%d %scut=%v after %s: %.600s", a.status, a.header, a.cut, a.took, a.body)
 }
 
 // same reports whether two responses differ only in their duration.
-func (a answer) same(b answer) bool {
+func (a response) same(b response) bool {
 	a.took = b.took
 	return a == b
 }
 
 // is reports whether the response is a problem.
-func (a answer) is(status int, code string) bool {
+func (a response) is(status int, code string) bool {
 	return a.status == status && (a.body == "" || strings.Contains(a.body, `"code":"`+code+`"`)) // HEAD has no body
 }
 
@@ -104,11 +104,11 @@ var contentHeaders = []string{
 var clusterInETag = regexp.MustCompile(`:\d{20}`)
 
 // send sends a request to a node and reads the whole response.
-func (c *cluster) send(node int, r request) (a answer) {
+func (c *cluster) send(node int, r request) (a response) {
 	began := time.Now()
 	defer func() { a.took = time.Since(began) }()
 	got := c.Send(node, r.method, r.path, r.body, r.header...)
-	a = answer{status: got.Status, body: got.Body, cut: got.Err != nil}
+	a = response{status: got.Status, body: got.Body, cut: got.Err != nil}
 	for _, name := range contentHeaders {
 		if value := got.Header.Get(name); value != "" {
 			a.header += name + ": " + value + "; "
@@ -121,7 +121,7 @@ func (c *cluster) send(node int, r request) (a answer) {
 }
 
 // must sends a request to the leader and requires a status.
-func (c *cluster) must(status int, r request) answer {
+func (c *cluster) must(status int, r request) response {
 	c.t.Helper()
 	a := c.send(c.leader(), r)
 	if a.status != status || a.cut {

@@ -141,7 +141,7 @@ func TestPackDamaged(t *testing.T) {
 }
 
 // If the bucket fails after a response has begun, the response does not look complete.
-func TestBegunAnswersAreCutOff(t *testing.T) {
+func TestBegunResponsesAreCutOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, noCache, withoutIndexer)

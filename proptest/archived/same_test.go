@@ -27,12 +27,12 @@ var (
 	steps     = flag.Int("steps", tier.Pick(60, 200), "the length of a schedule")
 )
 
-// TestSameAnswers sends the same random writes to a cluster with an archive and to one without. Only the first one
+// TestSameResponses sends the same random writes to a cluster with an archive and to one without. Only the first one
 // has faults. Each of its nodes must give the same bytes as the other cluster on every route. While the bucket has a
 // fault, it may also say so.
 //
 // Both clusters get each write at the same moment of virtual time, so even the times in the responses are the same.
-func TestSameAnswers(t *testing.T) {
+func TestSameResponses(t *testing.T) {
 	t.Parallel()
 	for _, seed := range tier.Seeds(cmp.Or(*schedules, 1), cmp.Or(*schedules, 10)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -168,7 +168,7 @@ func (p *pair) compare(r request, nodes ...int) {
 
 // hasOnlyTokens reports whether a node says that it has not indexed a run of a usage. That read never waits for the archive (see
 // TestBucketFails), and a run's pointer has its tokens, but not its gaps.
-func hasOnlyTokens(a answer) bool {
+func hasOnlyTokens(a response) bool {
 	return strings.Contains(a.body, `{"reason":"`+string(event.GapNotIndexed)+`"}`)
 }
 
@@ -192,9 +192,9 @@ func (p *pair) write(r request) bool {
 	p.archiving.leader()
 	node, other := p.running(), p.plain.leader()
 	time.Sleep(time.Until(time.Now().Truncate(time.Millisecond).Add(20 * time.Millisecond)))
-	answered := make(chan answer)
-	go func() { answered <- p.plain.send(other, r) }()
-	got, want := p.archiving.send(node, r), <-answered
+	responded := make(chan response)
+	go func() { responded <- p.plain.send(other, r) }()
+	got, want := p.archiving.send(node, r), <-responded
 	if !got.same(want) || want.cut || want.status == 400 || want.status == 422 || want.status >= 500 {
 		p.t.Fatalf("%s %.200s on n%d:\n got %s\nwant %s", r, r.body, node+1, got, want)
 	}

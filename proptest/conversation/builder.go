@@ -10,8 +10,8 @@ type object = map[string]any
 
 // builder collects the events of a run, and beside them what readers must get.
 type builder struct {
-	server   Server
-	question object
+	server      Server
+	userMessage object
 
 	events   []string
 	messages []object
@@ -23,10 +23,10 @@ func (b *builder) turn(number int, t Turn) {
 	if len(t.Reasoning) > 0 {
 		b.reason(fmt.Sprint("reasoning-", number), t.Reasoning)
 	}
-	if len(t.Answer) > 0 || len(t.Calls) > 0 {
+	if len(t.Reply) > 0 || len(t.Calls) > 0 {
 		message := b.assistant(fmt.Sprint("answer-", number))
-		if len(t.Answer) > 0 {
-			b.answer(message, t.Answer, t.Chunked)
+		if len(t.Reply) > 0 {
+			b.reply(message, t.Reply, t.Chunked)
 		}
 		b.callInParallel(message, t.Calls, t.Order)
 	}
@@ -55,7 +55,7 @@ func (b *builder) assistant(id string) object {
 	return message
 }
 
-func (b *builder) answer(message object, text Text, chunked bool) {
+func (b *builder) reply(message object, text Text, chunked bool) {
 	id := message["id"].(string)
 	message["content"] = text.whole()
 	if chunked {

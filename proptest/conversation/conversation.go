@@ -2,16 +2,16 @@ package conversation
 
 // Conversation is a user's message and the agent's work on it.
 type Conversation struct {
-	Question Text
-	Turns    []Turn
-	Ending   Ending
-	Server   Server
+	UserMessage Text
+	Turns       []Turn
+	Ending      Ending
+	Server      Server
 }
 
 // Turn is one reply of a model with its effects. Each part is optional.
 type Turn struct {
 	Reasoning Text
-	Answer    Text
+	Reply     Text
 	Chunked   bool   // the reply uses TEXT_MESSAGE_CHUNK instead of START, CONTENT and END
 	Calls     []Call // they run in parallel
 	// Order interleaves the calls. Each number chooses the unfinished call that sends the next event. After the last
@@ -39,12 +39,12 @@ type Run struct {
 
 // Run returns the conversation's events and its expected projections.
 func (c Conversation) Run() Run {
-	question := object{"id": "question", "role": "user", "content": c.Question.whole()}
-	b := &builder{server: c.Server, question: question, messages: []object{}, tools: []object{}, state: object{}}
+	userMessage := object{"id": "question", "role": "user", "content": c.UserMessage.whole()}
+	b := &builder{server: c.Server, userMessage: userMessage, messages: []object{}, tools: []object{}, state: object{}}
 	if c.Server.NoInput {
 		b.send("RUN_STARTED", object{})
 	} else {
-		b.messages = append(b.messages, question)
+		b.messages = append(b.messages, userMessage)
 		b.send("RUN_STARTED", object{"input": object{"messages": b.messages}})
 	}
 	for i, turn := range c.Turns {

@@ -23,7 +23,7 @@ const firstCall = "answer-0-call-0"
 func (b *builder) snapshotMessages(turn int) {
 	if turn == 0 {
 		if b.server.NoInput {
-			b.messages = slices.Insert(b.messages, 0, b.question)
+			b.messages = slices.Insert(b.messages, 0, b.userMessage)
 		}
 		if b.server.EarlierTurn {
 			b.messages = append(b.earlierTurn(), b.messages...)

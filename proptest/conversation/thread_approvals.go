@@ -17,20 +17,20 @@ type request struct {
 	run   int // the index of the run that has asked
 }
 
-// ask ends the run, with interrupts if some calls need an approval.
-func (w *threadWriter) ask(calls []openCall) (requests []request) {
+// raise ends the run, with interrupts if some calls need an approval.
+func (w *threadWriter) raise(calls []openCall) (requests []request) {
 	var interrupts []object
 	perInterrupt := 1
 	if w.Reviews {
 		perInterrupt = max(1, len(calls))
 	}
-	for asked := range slices.Chunk(calls, perInterrupt) {
-		r := request{w.unique("interrupt"), asked, len(w.out.Runs) - 1}
+	for raised := range slices.Chunk(calls, perInterrupt) {
+		r := request{w.unique("interrupt"), raised, len(w.out.Runs) - 1}
 		if w.ReusesInterruptIDs {
 			r.id = fmt.Sprint("interrupt-", len(requests))
 		}
 		w.setOutcome(w.ignored[r.id], event.CallDenied) // nobody can approve them any more
-		w.setOutcome(asked, event.CallWaiting)
+		w.setOutcome(raised, event.CallWaiting)
 		delete(w.ignored, r.id)
 		requests, interrupts = append(requests, r), append(interrupts, w.interruptOf(r))
 	}

@@ -96,7 +96,7 @@ func (w *threadWriter) reply(reply Reply) {
 
 // waitFor ends the run, and begins the one that has the results.
 func (w *threadWriter) waitFor(approvals, ofFrontend []openCall, reply Reply) {
-	requests := w.ask(approvals)
+	requests := w.raise(approvals)
 	w.lastWait, w.lastWaitCalls = w.out, slices.Clone(w.out.Calls)
 	if reply.Aside && len(approvals) == 0 {
 		w.startRun([]object{w.userMessage(false)}, nil)

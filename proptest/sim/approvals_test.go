@@ -143,14 +143,14 @@ func (s *simulation) editAndStop(i event.ListedInterrupt) bool {
 func (s *simulation) rewriteCall(d dice, i event.ListedInterrupt) {
 	const snapshot = `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"m","role":"assistant","toolCalls":[` +
 		`{"id":%q,"type":"function","function":{"name":"refund","arguments":"{\"euros\":900}"}}]}]}`
-	var asked steps.Question
-	s.expect(i.ThreadID, json.Unmarshal(i.Interrupt.Interrupt, &asked))
+	var raised steps.Question
+	s.expect(i.ThreadID, json.Unmarshal(i.Interrupt.Interrupt, &raised))
 	run, write := s.beginPlainRun(i.ThreadID, "rewrite")
 	delay := pick(d, 0, d.upTo(10*time.Millisecond))
 	s.act(func() {
 		s.rest(delay)
-		err := write(fmt.Sprintf(snapshot, asked.ToolCallID))
-		s.note(i.ThreadID, fmt.Sprintf("%s changes %s: %s", run, asked.ToolCallID, verdict(err)), nil)
+		err := write(fmt.Sprintf(snapshot, raised.ToolCallID))
+		s.note(i.ThreadID, fmt.Sprintf("%s changes %s: %s", run, raised.ToolCallID, verdict(err)), nil)
 		s.expect(i.ThreadID, err, event.ErrInvalidEvent)
 		s.expect(i.ThreadID, write(`{"type":"RUN_FINISHED"}`))
 	})
@@ -194,9 +194,9 @@ func (s *simulation) approveBehindDeadRun(thread event.ThreadID) {
 	s.expect(thread, write(`{"type":"RUN_ERROR","message":"lost"}`))
 }
 
-func approvalOf(interrupt string, asker event.RunID, seen string) refundInput {
+func approvalOf(interrupt string, interrupted event.RunID, seen string) refundInput {
 	return refundInput{InterruptID: interrupt, Seen: seen, Resume: []map[string]any{{
-		"interruptId": interrupt, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: asker},
+		"interruptId": interrupt, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: interrupted},
 	}}}
 }
 
@@ -250,8 +250,8 @@ func (s *simulation) payRefund(ctx context.Context, r event.Run, in refundInput,
 	if at < 0 {
 		return errors.New("a newer turn has taken the id of the interrupt")
 	}
-	var asked steps.Question
-	if err := json.Unmarshal(interrupts[at].Interrupt, &asked); err != nil {
+	var raised steps.Question
+	if err := json.Unmarshal(interrupts[at].Interrupt, &raised); err != nil {
 		return err
 	}
 	arguments := make(map[string]string)
@@ -260,11 +260,11 @@ func (s *simulation) payRefund(ctx context.Context, r event.Run, in refundInput,
 			arguments[call.ID] = call.Function.Arguments
 		}
 	}
-	due, found := arguments[asked.ToolCallID]
+	due, found := arguments[raised.ToolCallID]
 	if !found {
 		return errors.New("the history lacks the call")
 	}
-	_, err := steps.Tool(ctx, asked.ToolCallID, func(context.Context, *steps.Step) (string, error) {
+	_, err := steps.Tool(ctx, raised.ToolCallID, func(context.Context, *steps.Step) (string, error) {
 		s.note(r.ThreadID, fmt.Sprintf("%s pays %s", r.RunID, due), func(moment) {
 			if given := interrupts[at].ToolCall; due != in.Seen || given == nil || given.Arguments != in.Seen {
 				s.breaks(lawOfApprovals, r.ThreadID, "%s pays %s and is given %v, but staff saw %s", r.RunID, due, given, in.Seen)

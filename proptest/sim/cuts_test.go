@@ -15,7 +15,7 @@ import (
 // cut is a retry from a step.
 type cut struct {
 	of   *run
-	from *program.Place
+	from *program.Site
 	err  error
 }
 
@@ -26,14 +26,14 @@ func (s *simulation) retryFrom(d dice, failed *run, job *program.Job) (next *run
 	tree, err := s.client.Steps(s.ctx, source.id, client.Read{Linearizable: true})
 	s.expect(failed.thread, err)
 	var names []string
-	places := map[string]*program.Place{}
+	sites := map[string]*program.Site{}
 	s.locked(func() {
 		for _, step := range tree.Steps {
 			at := slices.IndexFunc(s.attempts, func(a *attempt) bool {
 				return a.stay.RunID == source.id && a.key == event.StepKey(a.stay.origin(), step.Name)
 			})
 			if at >= 0 && step.Parent == "" {
-				names, places[step.Name] = append(names, step.Name), s.attempts[at].Place
+				names, sites[step.Name] = append(names, step.Name), s.attempts[at].Site
 			}
 		}
 	})
@@ -43,7 +43,7 @@ func (s *simulation) retryFrom(d dice, failed *run, job *program.Job) (next *run
 	name := pick(d, names...)
 	created, err := s.client.RetryFrom(s.ctx, failed.id, name, true)
 	s.note(failed.thread, fmt.Sprintf("the user has retried %s from %s: %v %s", failed.id, name, verdict(err), created.RunID), func(moment) {
-		if s.cuts = append(s.cuts, &cut{failed, places[name], err}); err == nil {
+		if s.cuts = append(s.cuts, &cut{failed, sites[name], err}); err == nil {
 			next = s.history.run(created.RunID)
 			next.job, s.passed = job, append(s.passed, created.PassedRunIDs...)
 		}
@@ -55,7 +55,7 @@ func (s *simulation) retryFrom(d dice, failed *run, job *program.Job) (next *run
 // cutsAreRefusedForReasons leaves the reasons of each retry to the plain one that follows.
 func cutsAreRefusedForReasons(c court) {
 	for _, one := range c.cuts {
-		hasLasting := slices.ContainsFunc(one.of.job.Places(), func(p *program.Place) bool {
+		hasLasting := slices.ContainsFunc(one.of.job.Sites(), func(p *program.Site) bool {
 			return slices.Contains([]program.Op{program.OpCall, program.OpDefer, program.OpInbox, program.OpTool}, p.Op)
 		})
 		cutBefore := slices.ContainsFunc(c.chain(one.of)[1:], c.wasCut)
@@ -76,8 +76,8 @@ func (h *history) wasCut(r *run) bool {
 // of the first run of a chain, if the step of the cut comes after it.
 func (h *history) lastingOutcomes() []*outcome {
 	return where(h.outcomes, func(o *outcome) bool {
-		return isApproved(o.Place) || !slices.ContainsFunc(h.cuts, func(c *cut) bool {
-			isBefore := c.from.Follows(o.Place) && o.stay.RetryOf == ""
+		return isApproved(o.Site) || !slices.ContainsFunc(h.cuts, func(c *cut) bool {
+			isBefore := c.from.Follows(o.Site) && o.stay.RetryOf == ""
 			return c.err == nil && !isBefore && slices.Contains(h.chain(c.of), h.runs[o.stay.RunID])
 		})
 	})

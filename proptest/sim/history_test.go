@@ -34,7 +34,7 @@ type history struct {
 	attempts     []*attempt
 	waits        []*outcome // only the calls of naps, inboxes and calls, without a result
 	outcomes     []*outcome
-	answers      []*answer
+	decisions    []*decision
 	retries      []*retry
 	passed       []event.RunID // as the responses of retries name them
 	cuts         []*cut
@@ -52,20 +52,20 @@ type history struct {
 type script struct {
 	asks      []*ask
 	schedules []*schedule
-	jobs      map[string]*program.Job   // by label
-	places    map[string]*program.Place // by label
+	jobs      map[string]*program.Job  // by label
+	sites     map[string]*program.Site // by label
 	terms     map[*program.Job]terms
 }
 
 func newHistory(s setting) *history {
-	empty := &script{jobs: map[string]*program.Job{}, places: map[string]*program.Place{}, terms: map[*program.Job]terms{}}
+	empty := &script{jobs: map[string]*program.Job{}, sites: map[string]*program.Site{}, terms: map[*program.Job]terms{}}
 	return &history{setting: s, script: empty, began: time.Now(), runs: map[event.RunID]*run{}}
 }
 
 // learn lets hosts and laws find a job and its descendants.
 func (s *script) learn(job *program.Job) {
-	for _, p := range job.Places() {
-		s.places[p.Label], s.jobs[p.Job.Label] = p, p.Job
+	for _, p := range job.Sites() {
+		s.sites[p.Label], s.jobs[p.Job.Label] = p, p.Job
 	}
 }
 
@@ -110,10 +110,10 @@ type run struct {
 	result *result
 }
 
-// answerMark is in the id of each run with which a user approves.
-const answerMark = "-answer"
+// resumeMark is in the id of each run with which a user approves.
+const resumeMark = "-answer"
 
-func (r *run) isAnswer() bool { return strings.Contains(string(r.id), answerMark) }
+func (r *run) isResume() bool { return strings.Contains(string(r.id), resumeMark) }
 
 type change struct {
 	client.PlacedChange
@@ -192,7 +192,7 @@ func (s *stay) origin() event.RunID { return cmp.Or(s.FirstRunID, s.RunID) }
 type attempt struct {
 	began, ended moment
 	stay         *stay
-	*program.Place
+	*program.Site
 	key    string
 	number int
 	word   string // no other attempt has it
@@ -217,7 +217,7 @@ const (
 type outcome struct {
 	moment
 	stay *stay
-	*program.Place
+	*program.Site
 	value    string // a word, the label of a child, or the messages of an inbox with spaces between them
 	failure  *steps.Error
 	declined bool // the failure matches errDeclined
@@ -300,11 +300,11 @@ func where[T any](list []T, keep func(T) bool) (kept []T) {
 
 // groups returns the elements with the same key together. Everything keeps its order.
 func groups[T any, K comparable](list []T, keyOf func(T) K) (all [][]T) {
-	places := map[K]int{}
+	positions := map[K]int{}
 	for _, v := range list {
-		at, known := places[keyOf(v)]
+		at, known := positions[keyOf(v)]
 		if !known {
-			at, places[keyOf(v)], all = len(all), len(all), append(all, nil)
+			at, positions[keyOf(v)], all = len(all), len(all), append(all, nil)
 		}
 		all[at] = append(all[at], v)
 	}

@@ -76,7 +76,7 @@ func (s *simulation) agent(ctx context.Context, on *host, r event.Run) (err erro
 		x.stay.began, s.stays, s.history.run(r.RunID).job = now, append(s.stays, x.stay), job
 	})
 	if isInquiry(x.stay.origin()) {
-		return x.askAgain(ctx)
+		return x.raiseAgain(ctx)
 	}
 	if s.original != nil {
 		x.wakeLostHosts()
@@ -123,7 +123,7 @@ func (x interpreter) note(text string, add func(moment)) {
 // thrown is the failure of an instruction on its way out of a program. Any other error means that the work has stopped.
 type thrown struct {
 	error
-	by          *program.Place
+	by          *program.Site
 	compensated bool // a try has performed its catch, and thrown it on
 }
 
@@ -146,19 +146,19 @@ func isStop(err error) bool { return err != nil && thrownIn(err) == nil }
 
 func (x interpreter) perform(ctx context.Context, p program.Program) error {
 	for _, it := range p {
-		if err := x.do(ctx, x.places[it.Label]); err != nil {
+		if err := x.do(ctx, x.sites[it.Label]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (x interpreter) do(ctx context.Context, it *program.Place) error {
+func (x interpreter) do(ctx context.Context, it *program.Site) error {
 	switch it.Op {
 	case program.OpStep, program.OpTool:
 		return x.step(ctx, it)
 	case program.OpNap, program.OpInbox, program.OpCall, program.OpDefer:
-		x.note(it.Label+" is called", func(now moment) { x.waits = append(x.waits, &outcome{moment: now, stay: x.stay, Place: it}) })
+		x.note(it.Label+" is called", func(now moment) { x.waits = append(x.waits, &outcome{moment: now, stay: x.stay, Site: it}) })
 		value, err := x.wait(ctx, it)
 		return x.got(ctx, it, value, err)
 	case program.OpParallel:
@@ -178,7 +178,7 @@ func (x interpreter) do(ctx context.Context, it *program.Place) error {
 }
 
 // got notes the outcome of a step, and returns what its caller makes of it.
-func (x interpreter) got(ctx context.Context, it *program.Place, value string, err error) error {
+func (x interpreter) got(ctx context.Context, it *program.Site, value string, err error) error {
 	failure, failed := errors.AsType[*steps.Error](err)
 	if err != nil && !failed {
 		return err
@@ -186,7 +186,7 @@ func (x interpreter) got(ctx context.Context, it *program.Place, value string, e
 	if failed && errors.Is(context.Cause(ctx), steps.ErrTimeout) { // the step around it is over
 		return ctx.Err()
 	}
-	o := &outcome{stay: x.stay, Place: it, value: value, failure: failure, declined: errors.Is(err, errDeclined)}
+	o := &outcome{stay: x.stay, Site: it, value: value, failure: failure, declined: errors.Is(err, errDeclined)}
 	text := fmt.Sprintf("%s gives %q", it.Label, value)
 	if failed {
 		text = fmt.Sprintf("%s gives the error %q %s", it.Label, failure.Text, failure.Code)
@@ -198,7 +198,7 @@ func (x interpreter) got(ctx context.Context, it *program.Place, value string, e
 	return nil
 }
 
-func (x interpreter) wait(ctx context.Context, it *program.Place) (value string, err error) {
+func (x interpreter) wait(ctx context.Context, it *program.Site) (value string, err error) {
 	switch it.Op {
 	case program.OpNap:
 		return "", steps.Sleep(ctx, it.Name, millis(it.Ms))
@@ -223,7 +223,7 @@ func (x interpreter) childOf(job *program.Job) steps.Child {
 	return steps.Child{Input: inputOf(job), Agent: x.terms[job].agent, Limit: (*event.Limit)(job.Limit), Timeout: millis(job.TimeoutMs)}
 }
 
-func (x interpreter) parallel(ctx context.Context, it *program.Place) error {
+func (x interpreter) parallel(ctx context.Context, it *program.Site) error {
 	ended := make(chan error, len(it.Branches))
 	for _, branch := range it.Branches {
 		go func() { ended <- x.perform(ctx, branch) }()
@@ -243,7 +243,7 @@ func (x interpreter) parallel(ctx context.Context, it *program.Place) error {
 }
 
 // race cancels the loser at once. Stored results return in any order, so the first branch wins if both have one.
-func (x interpreter) race(ctx context.Context, it *program.Place) error {
+func (x interpreter) race(ctx context.Context, it *program.Site) error {
 	lost := errors.New("the wait has lost its race")
 	racing, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -263,7 +263,7 @@ func (x interpreter) race(ctx context.Context, it *program.Place) error {
 	return cmp.Or(errs[:]...)
 }
 
-func (x interpreter) try(ctx context.Context, it *program.Place) error {
+func (x interpreter) try(ctx context.Context, it *program.Site) error {
 	err := x.perform(ctx, it.Inner)
 	if err == nil || isStop(err) {
 		return err
@@ -298,7 +298,7 @@ func (w *word) UnmarshalJSON(raw []byte) error {
 	return json.Unmarshal(raw, &w.text)
 }
 
-func (x interpreter) step(ctx context.Context, it *program.Place) error {
+func (x interpreter) step(ctx context.Context, it *program.Site) error {
 	fn := func(ctx context.Context, s *steps.Step) (word, error) { return x.attempt(ctx, it, s) }
 	if r := it.Retry; r != nil {
 		retry := steps.Retry{Attempts: r.Attempts, Delay: millis(r.DelayMs)}
@@ -338,8 +338,8 @@ func (r *refusal) Unwrap() error {
 }
 
 // attempt is the function of a step.
-func (x interpreter) attempt(ctx context.Context, it *program.Place, s *steps.Step) (word, error) {
-	a := &attempt{stay: x.stay, Place: it, key: s.Key, number: s.Attempt, word: fmt.Sprint("w", x.words.Add(1))}
+func (x interpreter) attempt(ctx context.Context, it *program.Site, s *steps.Step) (word, error) {
+	a := &attempt{stay: x.stay, Site: it, key: s.Key, number: s.Attempt, word: fmt.Sprint("w", x.words.Add(1))}
 	x.note(fmt.Sprintf("%s begins attempt %d with the word %s and the key %.6s", it.Label, a.number, a.word, a.key), func(now moment) {
 		a.began, x.attempts = now, append(x.attempts, a)
 	})
@@ -386,7 +386,7 @@ func (x interpreter) work(ctx context.Context, a *attempt, s *steps.Step) error 
 		s.ToolCall(id, "tool", word{text: a.word, asObject: true})
 	}
 	if a.Asks {
-		if err := steps.Interrupt(ctx, x.questionOf(a.Instruction)); err != nil {
+		if err := steps.Interrupt(ctx, x.interruptOf(a.Instruction)); err != nil {
 			return err
 		}
 	}

@@ -96,7 +96,7 @@ func plainJob(d dice, label string) *program.Job {
 // setTerms gives terms to a job and its descendants. A descendant can have another agent.
 func (s *simulation) setTerms(d dice, job *program.Job, t terms) {
 	s.terms[job] = t
-	for _, p := range job.Places() {
+	for _, p := range job.Sites() {
 		if p.Child != nil {
 			t.agent = pick(d, s.agents...)
 			s.terms[p.Child] = t

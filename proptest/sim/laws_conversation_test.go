@@ -63,7 +63,7 @@ func readersSeeNoFault(c court) {
 		checkConversations(c, r)
 		checkPages(c, r)
 		if isFirst := r.last.RetryOf == ""; isFirst && len(said) > 0 && !slices.ContainsFunc(said, func(a *attempt) bool {
-			return r.result.state == `"`+a.word+`"` && !slices.ContainsFunc(said, func(later *attempt) bool { return later.Follows(a.Place) })
+			return r.result.state == `"`+a.word+`"` && !slices.ContainsFunc(said, func(later *attempt) bool { return later.Follows(a.Site) })
 		}) {
 			c.objects(r.thread, "%s has the state %s after %v", r.id, r.result.state, said)
 		}
@@ -79,10 +79,10 @@ func checkTexts(c court, r *run, role string, attempts []*attempt, outcomes []*o
 			continue
 		}
 		a := attempts[at]
-		if a.end != returned || m.Text() != a.word+ending || slices.ContainsFunc(said, func(b *attempt) bool { return b.Place == a.Place }) {
+		if a.end != returned || m.Text() != a.word+ending || slices.ContainsFunc(said, func(b *attempt) bool { return b.Site == a.Site }) {
 			c.objects(r.thread, "the transcript of %s has %q of %v", r.id, m.Text(), a)
 		}
-		if at := slices.IndexFunc(said, func(b *attempt) bool { return b.Follows(a.Place) }); at >= 0 && c.ranOnce(r, a) {
+		if at := slices.IndexFunc(said, func(b *attempt) bool { return b.Follows(a.Site) }); at >= 0 && c.ranOnce(r, a) {
 			c.objects(r.thread, "the transcript of %s has %v before %v", r.id, said[at], a)
 		}
 		said = append(said, a)
@@ -99,12 +99,12 @@ func checkTexts(c court, r *run, role string, attempts []*attempt, outcomes []*o
 
 // ranOnce reports whether no retry can have run a step after those that follow it.
 func (h *history) ranOnce(r *run, a *attempt) bool {
-	return r.last.RetryOf == "" && !a.Within(func(p *program.Place) bool { return p.Retry != nil && p != a.Place })
+	return r.last.RetryOf == "" && !a.Within(func(p *program.Site) bool { return p.Retry != nil && p != a.Site })
 }
 
 // checkTools compares the result of each call with what the agent has got last.
 func checkTools(c court, r *run, outcomes []*outcome) {
-	tools := where(outcomes, func(o *outcome) bool { return o.Op == program.OpTool && o.stay.RunID == r.id && !o.Answered })
+	tools := where(outcomes, func(o *outcome) bool { return o.Op == program.OpTool && o.stay.RunID == r.id && !o.AfterDecision })
 	for _, all := range groups(tools, func(o *outcome) string { return o.Label }) {
 		o := all[len(all)-1]
 		want := o.value

@@ -11,7 +11,7 @@ import (
 )
 
 func effectsHaveOneKey(c court) {
-	for _, all := range groups(c.attempts, func(a *attempt) identity { return keyed(a.Place, a.stay) }) {
+	for _, all := range groups(c.attempts, func(a *attempt) identity { return keyed(a.Site, a.stay) }) {
 		if at := slices.IndexFunc(all, func(a *attempt) bool { return a.key != all[0].key }); at >= 0 {
 			c.objects(all[0].stay.ThreadID, "%v and %v have two keys", all[0], all[at])
 		}
@@ -22,7 +22,7 @@ func effectsHaveOneKey(c court) {
 		}
 	}
 	for _, a := range c.attempts { // other packages and older versions compute the same
-		if a.Outer == nil && a.Op == program.OpTool && !a.Answered && a.key != event.StepKey(a.stay.origin(), "tool:"+a.Name+"#1") {
+		if a.Outer == nil && a.Op == program.OpTool && !a.AfterDecision && a.key != event.StepKey(a.stay.origin(), "tool:"+a.Name+"#1") {
 			c.objects(a.stay.ThreadID, "%v has the key of another name", a)
 		}
 	}
@@ -31,8 +31,8 @@ func effectsHaveOneKey(c court) {
 // onceMeansOnce allows a further attempt only after an error, and only if a retry asks for it.
 func onceMeansOnce(c court) {
 	once := where(c.attempts, func(a *attempt) bool { return a.Once })
-	for _, all := range groups(once, func(a *attempt) identity { return keyed(a.Place, a.stay) }) {
-		retried := all[0].Within(func(p *program.Place) bool { return p.Retry != nil })
+	for _, all := range groups(once, func(a *attempt) identity { return keyed(a.Site, a.stay) }) {
+		retried := all[0].Within(func(p *program.Site) bool { return p.Retry != nil })
 		for i, a := range all[1:] {
 			if before := all[i]; !retried || before.end != threw && before.end != panicked {
 				c.objects(a.stay.ThreadID, "%v begins after %v", a, before)
@@ -52,7 +52,7 @@ func (h *history) follows(later, earlier *stay) bool {
 func finishedStepsStay(c court) {
 	for _, o := range c.lastingOutcomes() {
 		for _, a := range c.attemptsOf(o.Label) {
-			if o.failure == nil && a.began.line > o.line && c.follows(a.stay, o.stay) && stored(a.Place, a.stay) == stored(o.Place, o.stay) {
+			if o.failure == nil && a.began.line > o.line && c.follows(a.stay, o.stay) && stored(a.Site, a.stay) == stored(o.Site, o.stay) {
 				c.objects(a.stay.ThreadID, "%v begins after %v", a, o)
 			}
 		}
@@ -61,7 +61,7 @@ func finishedStepsStay(c court) {
 
 func outcomesAgree(c court) {
 	values := where(c.lastingOutcomes(), func(o *outcome) bool { return o.failure == nil })
-	for _, all := range groups(values, func(o *outcome) identity { return stored(o.Place, o.stay) }) {
+	for _, all := range groups(values, func(o *outcome) identity { return stored(o.Site, o.stay) }) {
 		// A retry starts the time of an inbox again if that has ended after the failure.
 		for len(all) > 1 && all[0].WaitMs > 0 && all[0].value == "" && all[len(all)-1].stay.RetryOf != "" && all[0].stay.RunID != all[len(all)-1].stay.RunID {
 			all = all[1:]
@@ -76,7 +76,7 @@ func outcomesAgree(c court) {
 	}
 	// A failure stays within its run, unless a step around it tries again.
 	final := where(c.outcomes, func(o *outcome) bool {
-		return o.Outer == nil || !o.Outer.Within(func(p *program.Place) bool { return p.Retry != nil })
+		return o.Outer == nil || !o.Outer.Within(func(p *program.Site) bool { return p.Retry != nil })
 	})
 	for _, all := range groups(final, func(o *outcome) identity { return identity{o.Label, o.stay.RunID} }) {
 		if at := slices.IndexFunc(all, func(o *outcome) bool { return !alike(o, all[0]) }); at >= 0 {
@@ -97,7 +97,7 @@ func alike(one, other *outcome) bool {
 // attemptsFollowTheRetry looks at the steps that no other step or decision can begin anew.
 func attemptsFollowTheRetry(c court) {
 	own := where(c.attempts, func(a *attempt) bool {
-		return a.Outer == nil || !a.Outer.Within(func(p *program.Place) bool { return p.Retry != nil })
+		return a.Outer == nil || !a.Outer.Within(func(p *program.Site) bool { return p.Retry != nil })
 	})
 	for _, all := range groups(own, func(a *attempt) identity { return identity{a.Label, a.stay.RunID} }) {
 		for i, a := range all[1:] {

@@ -30,7 +30,7 @@ func runsEndForReasons(c court) {
 		case r.status() == event.StatusCompleted:
 			reason = last != nil && string(r.last.Result) == `"`+last.job.Label+`"`
 		case r.status() == event.StatusWaiting:
-			reason = last != nil && last.job.Question() != nil
+			reason = last != nil && last.job.Interrupt() != nil
 		case r.status() == event.StatusCancelled:
 			reason = r.first(event.ChangeCancelRequested) != nil
 		case r.code() == "agent_failed":
@@ -99,7 +99,7 @@ func (h *history) failsItsCall(child *run, o *outcome) bool {
 			return strings.Contains(o.failure.Cause.Message, t.Error())
 		}) || h.retention && o.stay.RetryOf != ""
 	case o.failure.Code == event.CodeInterruptExpired:
-		return o.Child.Question() != nil && o.Child.Question().ExpiresMs > 0
+		return o.Child.Interrupt() != nil && o.Child.Interrupt().ExpiresMs > 0
 	case h.retention && o.stay.RetryOf != "": // nothing keeps the children of a failed run
 		return true
 	}
@@ -164,7 +164,7 @@ func retriesAreRefusedForReasons(c court) {
 
 func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 	has := func(ops ...program.Op) bool {
-		return slices.ContainsFunc(r.of.job.Places(), func(p *program.Place) bool { return slices.Contains(ops, p.Op) })
+		return slices.ContainsFunc(r.of.job.Sites(), func(p *program.Site) bool { return slices.Contains(ops, p.Op) })
 	}
 	switch refusal.Reason {
 	case event.RetryLaterStep:
@@ -184,7 +184,7 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 			had := later.first(event.ChangeAcquired, event.ChangeEnded)
 			if later.offset() > r.of.end().Offset { // the user has gone on after the failure
 				had = later.first(event.ChangeCreated)
-			} else if later.isAnswer() { // it has closed its interrupt, wherever it is in the queue
+			} else if later.isResume() { // it has closed its interrupt, wherever it is in the queue
 				had = later.first(event.ChangeReady, event.ChangeEnded)
 				if later.isOpenDuring(r.at, r.at) {
 					return true
@@ -284,7 +284,7 @@ func (h *history) isBelow(a *attempt, r *run, stop *change) bool {
 	child := h.runs[event.RunID(string(r.thread)+"/"+id)]
 	created := slices.Contains(h.chain(r), h.runs[child.last.CallerRunID])
 	continued := slices.ContainsFunc(h.waits, func(w *outcome) bool {
-		return w.Place == call && w.stay.RunID == r.id && w.at < stop.seen.at && !h.disturbed(w.stay.host, w.at, stop.seen.at) && keyed(call, w.stay).origin == ""
+		return w.Site == call && w.stay.RunID == r.id && w.at < stop.seen.at && !h.disturbed(w.stay.host, w.at, stop.seen.at) && keyed(call, w.stay).origin == ""
 	})
 	revived := slices.ContainsFunc(h.inThread(r.thread), func(later *run) bool {
 		return later.offset() > r.offset() && later.offset() < h.runs[a.stay.RunID].offset() && h.jobOf(later) == call.Job
@@ -316,13 +316,13 @@ func deferredChildrenRun(c court) {
 			}
 		}
 		ran := slices.ContainsFunc(c.stays, func(s *stay) bool { return s.job == o.Child && s.CallerStatus == last.status() })
-		if !ran && last.end() != nil && runsAfter(o.Place, last.status()) && !c.mayHaveMissed(o.Child) {
+		if !ran && last.end() != nil && runsAfter(o.Site, last.status()) && !c.mayHaveMissed(o.Child) {
 			c.objects(last.thread, "%s is %s, and %s has not run", last.id, last.status(), o.Child.Label)
 		}
 	}
 }
 
-func runsAfter(deferral *program.Place, status event.Status) bool {
+func runsAfter(deferral *program.Site, status event.Status) bool {
 	return deferral.On == nil || slices.Contains(deferral.On, string(status))
 }
 

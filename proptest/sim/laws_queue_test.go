@@ -97,9 +97,9 @@ func (r *run) descendsFrom(other *run) bool {
 // concurrencyAt returns the concurrency that was certainly in force for a change of a run, or 0.
 func (h *history) concurrencyAt(r *run, c change) int {
 	agent, known := h.agentOf(r)
-	for _, p := range h.periodsOf(placesOf(agent)) {
+	for _, p := range h.periodsOf(slotsOf(agent)) {
 		if known && p.covers(c) {
-			return p.places
+			return p.slots
 		}
 	}
 	return 0
@@ -266,8 +266,8 @@ func (h *history) worksThroughout(r *run, from, to time.Duration) bool {
 	return false
 }
 
-// noPlaceStaysEmpty finds a claim that the leader has forgotten to serve. Its host would claim again, so every run would still end.
-func noPlaceStaysEmpty(c court) {
+// noSlotStaysEmpty finds a claim that the leader has forgotten to serve. Its host would claim again, so every run would still end.
+func noSlotStaysEmpty(c court) {
 	const span = time.Second // a host needs less to start
 	for _, r := range where(c.created, c.isPlain) {
 		agent, fellows := c.terms[r.job].agent, c.created
@@ -275,15 +275,15 @@ func noPlaceStaysEmpty(c court) {
 			fellows = c.fellows(r)
 		}
 		for from := r.changes[0].seen.at; from+span < r.readyUntil(); from += span / 2 {
-			places := c.concurrency
-			for _, p := range c.periodsOf(placesOf(agent), agent, allAgents{}, deploy{}) {
+			slots := c.concurrency
+			for _, p := range c.periodsOf(slotsOf(agent), agent, allAgents{}, deploy{}) {
 				if p.touches(from, from+span) {
-					places = min(places, p.places) // only a concurrency has any
+					slots = min(slots, p.slots) // only a concurrency has any
 				}
 			}
 			onHosts := where(fellows, func(other *run) bool { return other.mayHaveHost(from, from+span) })
-			if len(onHosts) < places && c.isCalm(from, from+span) {
-				c.objects("", "%s waits from %v for %v, although only %v use the %d places", r.id, from, span, idsOf(onHosts), places)
+			if len(onHosts) < slots && c.isCalm(from, from+span) {
+				c.objects("", "%s waits from %v for %v, although only %v use the %d places", r.id, from, span, idsOf(onHosts), slots)
 				break
 			}
 		}

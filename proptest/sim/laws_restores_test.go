@@ -20,7 +20,7 @@ func noJobIsLost(c court) {
 func keysSurviveRestores(c court) {
 	for _, a := range c.attempts {
 		for _, before := range c.original.attemptsOf(a.Label) {
-			if keyed(a.Place, a.stay) == keyed(before.Place, before.stay) && a.key != before.key {
+			if keyed(a.Site, a.stay) == keyed(before.Site, before.stay) && a.key != before.key {
 				c.objects(a.stay.ThreadID, "%v has another key than %v", a, before)
 			}
 		}
@@ -30,7 +30,7 @@ func keysSurviveRestores(c court) {
 func backedUpStepsStay(c court) {
 	for _, a := range c.attempts {
 		if slices.ContainsFunc(c.original.outcomes, func(o *outcome) bool {
-			return o.Place == a.Place && o.failure == nil && o.stay.RunID == a.stay.RunID && o.line < c.original.backup.line
+			return o.Site == a.Site && o.failure == nil && o.stay.RunID == a.stay.RunID && o.line < c.original.backup.line
 		}) {
 			c.objects(a.stay.ThreadID, "%v had its result before the backup", a)
 		}

@@ -50,7 +50,7 @@ var laws = []law{
 	{"the concurrency of an agent holds", concurrencyHolds},
 	{"claims keep their order", claimsKeepTheirOrder},
 	{"tenants take turns", tenantsTakeTurns},
-	{"no place stays empty while a run is ready", noPlaceStaysEmpty},
+	{"no place stays empty while a run is ready", noSlotStaysEmpty},
 	{"each time of a schedule has at most one run", timesHaveOneRun},
 	{"no time of a schedule is missed", noTimeIsMissed},
 }
@@ -104,14 +104,14 @@ func (h *history) judge() []violation {
 // The following say when two calls of an instruction are the same step.
 
 // lineage returns p and the instructions around it, also those in the jobs of its callers.
-func lineage(p *program.Place) (all []*program.Place) {
+func lineage(p *program.Site) (all []*program.Site) {
 	for ; p != nil; p = p.Caller {
 		all = slices.AppendSeq(all, p.Outwards())
 	}
 	return all
 }
 
-func isApproved(p *program.Place) bool { return p.Answered && p.Instruction == p.Job.Answered[0] }
+func isApproved(p *program.Site) bool { return p.AfterDecision && p.Instruction == p.Job.Answered[0] }
 
 // identity names a step in all runs that share its key.
 type identity struct {
@@ -121,9 +121,9 @@ type identity struct {
 
 // keyed returns the identity of a step for its key. Each end of a caller gets a deferred child of its own, and a call that the
 // run with a decision makes itself is new after each decision.
-func keyed(p *program.Place, in *stay) identity {
-	if slices.ContainsFunc(lineage(p), func(around *program.Place) bool {
-		return around.Op == program.OpDefer && around != p || around.Op == program.OpTool && around.Answered && !isApproved(around)
+func keyed(p *program.Site, in *stay) identity {
+	if slices.ContainsFunc(lineage(p), func(around *program.Site) bool {
+		return around.Op == program.OpDefer && around != p || around.Op == program.OpTool && around.AfterDecision && !isApproved(around)
 	}) {
 		return identity{p.Label, in.origin()}
 	}
@@ -132,8 +132,8 @@ func keyed(p *program.Place, in *stay) identity {
 
 // stored returns the identity of a step for its result. After the same decision again, steps outside the approved tool
 // run again, unless they must not be repeated.
-func stored(p *program.Place, in *stay) identity {
-	if p.Answered && !p.Once && !p.Within(isApproved) {
+func stored(p *program.Site, in *stay) identity {
+	if p.AfterDecision && !p.Once && !p.Within(isApproved) {
 		return identity{p.Label, in.origin()}
 	}
 	return keyed(p, in)
@@ -158,15 +158,15 @@ func (h *history) lastStay(r *run) (last *stay) {
 }
 
 // caller returns the call or the defer that creates a job, or nil.
-func (h *history) caller(job *program.Job) *program.Place {
+func (h *history) caller(job *program.Job) *program.Site {
 	if len(job.Program) == 0 { // a webhook
 		return nil
 	}
-	return h.places[job.Program[0].Label].Caller
+	return h.sites[job.Program[0].Label].Caller
 }
 
 func (h *history) isDeferred(job *program.Job) bool {
-	return slices.ContainsFunc(lineage(h.caller(job)), func(p *program.Place) bool { return p.Op == program.OpDefer })
+	return slices.ContainsFunc(lineage(h.caller(job)), func(p *program.Site) bool { return p.Op == program.OpDefer })
 }
 
 // jobOf returns the job of a run. It is nil if no host has had a run of that child.

@@ -31,7 +31,7 @@ func noWaitEndsEarly(c court) {
 			c.objects(a.thread, "%s starts after %v", a.job.Label, stays[0].began.at-a.sent.at)
 		}
 	}
-	for _, a := range c.answers {
+	for _, a := range c.decisions {
 		if refusal, ok := errors.AsType[*event.InterruptNotPending](a.err); ok && refusal.Status == event.InterruptExpired && !c.mayHaveExpired(a.job, a.at) {
 			c.objects(a.thread, "the question of %s has expired", a.job.Label)
 		}
@@ -45,9 +45,9 @@ func noWaitEndsEarly(c court) {
 
 // waitBegan returns when the time of a wait began. After the other branch of its race has failed the run, it begins again.
 func (h *history) waitBegan(o *outcome) time.Duration {
-	calls := where(h.waits, func(w *outcome) bool { return w.Place == o.Place })
+	calls := where(h.waits, func(w *outcome) bool { return w.Site == o.Site })
 	failed := h.runs[o.stay.RetryOf]
-	ended := slices.ContainsFunc(h.outcomes, func(earlier *outcome) bool { return earlier.Place == o.Place && earlier.line < o.line })
+	ended := slices.ContainsFunc(h.outcomes, func(earlier *outcome) bool { return earlier.Site == o.Site && earlier.line < o.line })
 	if failed != nil && !ended && failed.code() == "agent_failed" && h.lastStay(failed) != nil && o.Outer != nil && o.Outer.Op == program.OpRace &&
 		slices.ContainsFunc(thrownIn(h.lastStay(failed).ending), func(t *thrown) bool { return t.by.Outer == o.Outer }) {
 		calls = where(calls, func(w *outcome) bool { return w.stay.RunID == o.stay.RunID })
@@ -57,9 +57,9 @@ func (h *history) waitBegan(o *outcome) time.Duration {
 
 // mayHaveExpired reports whether the interrupt of a job, or of one of its descendants, has had its time.
 func (h *history) mayHaveExpired(job *program.Job, now time.Duration) bool {
-	return slices.ContainsFunc(job.Places(), func(p *program.Place) bool {
-		asked := h.attemptsOf(p.Label)
-		return p.ExpiresMs > 0 && len(asked) > 0 && now >= asked[0].began.at+millis(p.ExpiresMs)-rounding
+	return slices.ContainsFunc(job.Sites(), func(p *program.Site) bool {
+		interrupted := h.attemptsOf(p.Label)
+		return p.ExpiresMs > 0 && len(interrupted) > 0 && now >= interrupted[0].began.at+millis(p.ExpiresMs)-rounding
 	})
 }
 

@@ -14,10 +14,10 @@ import (
 
 // period is a time in which a setting of the operator was in force.
 type period struct {
-	// subject says what was paused: an [event.AgentName], an [event.ScheduleID] or [allAgents]. It can also be [placesOf] an
+	// subject says what was paused: an [event.AgentName], an [event.ScheduleID] or [allAgents]. It can also be [slotsOf] an
 	// agent, or a [deploy].
 	subject any
-	places  int
+	slots   int
 	set     func(on bool) error
 
 	// It was certainly in force for the changes with these offsets whose log time is later than after.
@@ -29,7 +29,7 @@ type period struct {
 
 type (
 	allAgents struct{}
-	placesOf  event.AgentName
+	slotsOf   event.AgentName
 	deploy    struct{}
 )
 
@@ -42,8 +42,8 @@ func (p *period) String() string {
 	switch subject := p.subject.(type) {
 	case allAgents:
 		return "the pause of all agents"
-	case placesOf:
-		return fmt.Sprintf("the concurrency %d of %q", p.places, subject)
+	case slotsOf:
+		return fmt.Sprintf("the concurrency %d of %q", p.slots, subject)
 	case deploy:
 		return "a deploy"
 	}
@@ -120,12 +120,12 @@ func (s *simulation) startOperator() {
 // limitAgent usually gives an agent a concurrency, and sometimes another one later. The last one stays.
 func (s *simulation) limitAgent(d dice, agent event.AgentName) {
 	for more := d.chance(0.75); more; {
-		places := pick(d, 1, 1, 2, 3)
-		p := s.begin(&period{subject: placesOf(agent), places: places, set: func(on bool) error {
+		slots := pick(d, 1, 1, 2, 3)
+		p := s.begin(&period{subject: slotsOf(agent), slots: slots, set: func(on bool) error {
 			if !on {
 				return s.setAgent(agent, event.AgentPatch{Concurrency: new(0)})
 			}
-			return s.setAgent(agent, event.AgentPatch{Concurrency: &places})
+			return s.setAgent(agent, event.AgentPatch{Concurrency: &slots})
 		}})
 		if more = time.Since(s.began) < stormTime && d.chance(0.3) && s.rest(d.upTo(stormTime/2)); more {
 			s.end(p)

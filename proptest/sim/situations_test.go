@@ -87,14 +87,14 @@ func situations() []situation {
 		{"a retry is refused after a cleanup", refusedRetry(event.RetryCleanedUp)},
 		{"a deferred child runs after a cancel", inAttempt(func(a *attempt) bool { return a.stay.CallerStatus == event.StatusCancelled })},
 		{"a deferred child is skipped", inRun(func(_ *history, r *run) bool { return r.last.Skipped && r.last.DeferOn != 0 })},
-		{"the question of a child is approved", inAttempt(func(a *attempt) bool { return a.Answered && a.Caller != nil })},
+		{"the question of a child is approved", inAttempt(func(a *attempt) bool { return a.AfterDecision && a.Caller != nil })},
 		{"a host gets a run after an id was forgotten", func(h *history) bool {
 			return slices.ContainsFunc(h.created, func(r *run) bool { return r.last.Epoch > event.EpochsPerCycle && !r.last.Epoch.Restored() })
 		}},
 		{"a question is approved again under retention", func(h *history) bool {
-			return h.retention && slices.ContainsFunc(h.answers, func(a *answer) bool { return a.again && a.err == nil })
+			return h.retention && slices.ContainsFunc(h.decisions, func(a *decision) bool { return a.again && a.err == nil })
 		}},
-		fault(killed), fault(paused), fault(drained), fault(stopped), repeatedQuestion,
+		fault(killed), fault(paused), fault(drained), fault(stopped), repeatedInterrupt,
 	}
 	for _, f := range nodeFaults {
 		if f.name != moved {

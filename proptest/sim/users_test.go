@@ -25,8 +25,8 @@ type ask struct {
 	sent    moment
 }
 
-// answer is an approval that a user has sent.
-type answer struct {
+// decision is an approval that a user has sent.
+type decision struct {
 	moment // of the cluster's response
 	job    *program.Job
 	thread event.ThreadID
@@ -142,7 +142,7 @@ func (s *simulation) ask(a *ask) {
 // follow is a user who wants a job done. The user approves its interrupt, and tries again after a failure. The user of
 // a child only approves, because the retry of the caller continues the child.
 func (s *simulation) follow(r *run, job *program.Job) {
-	d, answers := roll(s.seed, "user", job.Label), 0
+	d, decisions := roll(s.seed, "user", job.Label), 0
 	for tries := 0; r != nil && tries < 6; tries++ {
 		select {
 		case <-r.over:
@@ -159,8 +159,8 @@ func (s *simulation) follow(r *run, job *program.Job) {
 			return
 		case status == event.StatusWaiting && isChild && s.inquire(r, job):
 			return
-		case status == event.StatusWaiting, answers > 0 && (status == event.StatusCancelled || failed && answers < 3 && d.chance(0.5)):
-			r, answers = s.approve(d, r.thread, job, answers > 0), answers+1
+		case status == event.StatusWaiting, decisions > 0 && (status == event.StatusCancelled || failed && decisions < 3 && d.chance(0.5)):
+			r, decisions = s.approve(d, r.thread, job, decisions > 0), decisions+1
 		case failed && !isChild && tries < 4:
 			r = s.retry(d, r, job)
 		default:
@@ -178,13 +178,13 @@ func (s *simulation) approve(d dice, thread event.ThreadID, job *program.Job, ag
 		s.repair(d, thread, job)
 	}
 	if roll(s.seed, "unclear", job.Label).chance(0.5) {
-		s.answerUnclearly(thread, job)
+		s.decideUnclearly(thread, job)
 	}
-	in := answerTo(job, true)
-	id := event.RunID(fmt.Sprint(job.Label, answerMark, s.words.Add(1)))
+	in := decisionOn(job, true)
+	id := event.RunID(fmt.Sprint(job.Label, resumeMark, s.words.Add(1)))
 	r, err := s.create(client.NewRun{RunID: id, ThreadID: thread, OnBusy: "enqueue", RetainMs: s.retainMs(d, 0.6)}, job, in)
 	s.note(thread, fmt.Sprintf("the user has approved %s with %s: %v", job.Label, id, verdict(err)), func(now moment) {
-		s.answers = append(s.answers, &answer{now, job, thread, again, err})
+		s.decisions = append(s.decisions, &decision{now, job, thread, again, err})
 	})
 	if s.expect(thread, err, event.ErrInterruptNotPending); err != nil {
 		return nil
@@ -200,28 +200,28 @@ func (s *simulation) approve(d dice, thread event.ThreadID, job *program.Job, ag
 	return r
 }
 
-func answerTo(job *program.Job, approved any) input {
+func decisionOn(job *program.Job, approved any) input {
 	in := inputOf(job)
-	in.Resume = []resume{{InterruptID: job.Question().Label, Status: "resolved", Payload: map[string]any{"approved": approved}}}
+	in.Resume = []resume{{InterruptID: job.Interrupt().Label, Status: "resolved", Payload: map[string]any{"approved": approved}}}
 	return in
 }
 
-// answerUnclearly sends a decision that the cluster must reject.
-func (s *simulation) answerUnclearly(thread event.ThreadID, job *program.Job) {
-	id := event.RunID(fmt.Sprint(job.Label, answerMark, s.words.Add(1)))
-	_, err := s.create(client.NewRun{RunID: id, ThreadID: thread, OnBusy: "enqueue"}, job, answerTo(job, "false"))
+// decideUnclearly sends a decision that the cluster must reject.
+func (s *simulation) decideUnclearly(thread event.ThreadID, job *program.Job) {
+	id := event.RunID(fmt.Sprint(job.Label, resumeMark, s.words.Add(1)))
+	_, err := s.create(client.NewRun{RunID: id, ThreadID: thread, OnBusy: "enqueue"}, job, decisionOn(job, "false"))
 	if s.expect(thread, err, event.ErrInvalidEvent, event.ErrInterruptNotPending); err == nil {
 		s.locked(func() { s.breaks("an approval is a boolean", thread, "%s is accepted", id) })
 	}
 }
 
 // withdraw cancels the interrupt of a run. Then somebody approves it.
-func (s *simulation) withdraw(d dice, asker *run, job *program.Job) {
-	s.note(asker.thread, fmt.Sprintf("the user cancels the question of %s", asker.id), nil)
-	_, err := s.client.CancelWithQuestions(s.ctx, asker.id, "", time.Second)
-	s.expect(asker.thread, err, event.ErrRunEnded)
-	if r := s.approve(d, asker.thread, job, false); r != nil && err == nil {
-		s.locked(func() { s.breaks("a cancelled question takes no answer", asker.thread, "%s is accepted", r.id) })
+func (s *simulation) withdraw(d dice, interrupted *run, job *program.Job) {
+	s.note(interrupted.thread, fmt.Sprintf("the user cancels the question of %s", interrupted.id), nil)
+	_, err := s.client.CancelWithQuestions(s.ctx, interrupted.id, "", time.Second)
+	s.expect(interrupted.thread, err, event.ErrRunEnded)
+	if r := s.approve(d, interrupted.thread, job, false); r != nil && err == nil {
+		s.locked(func() { s.breaks("a cancelled question takes no answer", interrupted.thread, "%s is accepted", r.id) })
 	}
 }
 
@@ -231,7 +231,7 @@ func (s *simulation) repair(d dice, thread event.ThreadID, job *program.Job) {
 		return
 	}
 	s.note(thread, "the user repairs "+job.Label, func(moment) {
-		for _, p := range job.Places() {
+		for _, p := range job.Sites() {
 			if p.Outage && slices.ContainsFunc(s.attempts, func(a *attempt) bool { return a.Label == p.Label }) {
 				s.repaired.Store(p.Label, true)
 			}

@@ -26,8 +26,8 @@ type Watch struct {
 	Hangups <-chan struct{}
 	// Dial opens a connection to another node.
 	Dial func(context.Context, raft.ServerAddress) (net.Conn, error)
-	// Questions is the RPC client for the other nodes. Their method LeaderGone must return the result of their [Watch.Look].
-	Questions *peer.Client
+	// Requests is the RPC client for the other nodes. Their method LeaderGone must return the result of their [Watch.Look].
+	Requests *peer.Client
 	// Campaign makes Raft stand for election.
 	Campaign func()
 	Logger   *slog.Logger
@@ -105,7 +105,7 @@ func (w *Watch) Look(ctx context.Context, leader Leader) Finding {
 // among them. Of equal logs, the one with the lowest id counts. So they do not all stand for election.
 func (w *Watch) isBestCandidate(ctx context.Context, voters []raft.Server, leader Leader, last uint64) bool {
 	agreeing := 1 // this node
-	for i, r := range askVoters[Finding](ctx, w.Questions, "LeaderGone", w.Self, voters, leader) {
+	for i, r := range askVoters[Finding](ctx, w.Requests, "LeaderGone", w.Self, voters, leader) {
 		if !r.Gone {
 			continue
 		}

@@ -31,8 +31,8 @@ const (
 //  3. If the leader has not done that after campaignAfter periods, the best candidate starts an election.
 type Succession struct {
 	Contact *Contact
-	// Questions is the RPC client for the other nodes. Their method Reach must return the result of their [Succession.Reach].
-	Questions *peer.Client
+	// Requests is the RPC client for the other nodes. Their method Reach must return the result of their [Succession.Reach].
+	Requests *peer.Client
 	// HandOver gives this node's leadership to one of the voters.
 	HandOver func(context.Context, []raft.Server) error
 	// Campaign makes Raft stand for election. nil: it cannot.
@@ -93,7 +93,7 @@ func (s *Succession) stuck(ctx context.Context, leader raft.ServerAddress) bool 
 		Exporting         bool
 	}
 	// gob matches fields by name, so the two structs stand for raftlog.Empty and raftlog.Status.
-	err := s.Questions.Ask(ctx, leader, "Status", &struct{ Unused bool }{}, &status)
+	err := s.Requests.Ask(ctx, leader, "Status", &struct{ Unused bool }{}, &status)
 	return err != nil || status.Commit < status.LastIndex && !status.Exporting
 }
 
@@ -168,5 +168,5 @@ func (s *Succession) checkCandidacy(ctx context.Context, leader Leader) (candida
 func (s *Succession) ask(ctx context.Context, voters []raft.Server, leader Leader) []Reach {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return askVoters[Reach](ctx, s.Questions, "Reach", s.Contact.Self, voters, leader)
+	return askVoters[Reach](ctx, s.Requests, "Reach", s.Contact.Self, voters, leader)
 }

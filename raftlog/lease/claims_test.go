@@ -70,7 +70,7 @@ func (s *stage) pass(d time.Duration) {
 		for _, verdict := range s.Due(1 << 20) {
 			switch c := verdict.(type) {
 			case command.ExpireLease:
-				s.change(c.Run, lapsed)
+				s.change(c.Run, expired)
 			case command.ExpireRun:
 				s.lost = append(s.lost, c.Run)
 				s.end(c.Run)
@@ -78,7 +78,7 @@ func (s *stage) pass(d time.Duration) {
 				s.diverged = append(s.diverged, c.Run)
 				s.end(c.Run)
 			}
-			s.Answered(verdict, time.Second)
+			s.Settled(verdict, time.Second)
 		}
 	}
 }
@@ -202,7 +202,7 @@ func TestStartTimes(t *testing.T) {
 		t.Fatalf("due: %v", due)
 	}
 	s.change("r", func(v *command.LeaseView) { v.Offer.Dispatch = &command.Dispatch{StartAt: 5000} })
-	s.Answered(due[0], time.Second)
+	s.Settled(due[0], time.Second)
 	s.pass(900 * time.Millisecond)
 	want(t, "lost within the window", s.lost)
 	s.pass(100 * time.Millisecond)

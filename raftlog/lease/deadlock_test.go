@@ -113,7 +113,7 @@ func (c *callers) claim() {
 }
 
 func (c *callers) killHost(id event.RunID) {
-	if c.change(id, lapsed); c.runs[id].Offer.Dispatch.Slot != command.SlotTaken {
+	if c.change(id, expired); c.runs[id].Offer.Dispatch.Slot != command.SlotTaken {
 		c.setSlot(id, command.SlotLeft)
 	}
 }
@@ -182,7 +182,7 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 		s.offer("unwanted", &command.Dispatch{Limit: event.Limit{Key: "another", Max: 1}})
 		s.offer("keeper", &command.Dispatch{Limit: limit})
 		for _, id := range s.take(s.enter("dead", "", 2)) {
-			s.change(id, lapsed)
+			s.change(id, expired)
 		}
 		s.set(settings{"": {Concurrency: 1}})
 		stranger := s.call("stranger", "1", command.Dispatch{Agent: "other", Limit: limit})
@@ -205,7 +205,7 @@ func behindSlotHolders(level event.Level, child command.Dispatch) *stage {
 		s.offer(id, &command.Dispatch{Limit: event.Limit{Key: "k", Max: 2}})
 	}
 	for _, id := range s.take(s.enter("dead", "", 2)) {
-		s.change(id, lapsed)
+		s.change(id, expired)
 	}
 	s.configureAt(level, &command.Agents{Named: settings{"": {Concurrency: 1}}})
 	s.call("caller", "1", child)

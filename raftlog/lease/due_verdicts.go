@@ -9,14 +9,14 @@ import (
 )
 
 // When a deadline has passed, the Lessor returns a verdict, such as the command to let a lease expire. The leader proposes it, and
-// then calls [Lessor.Answered]. In between, the item of that run or lock is pending, and gets no other verdict.
+// then calls [Lessor.Settled]. In between, the item of that run or lock is pending, and gets no other verdict.
 //
 // l.deadlines is a heap of these items. An item's key is the time of its next verdict on l.now, the Lessor's own clock of
 // "counted" time. l.undecided counts the verdicts without a result, so that [Lessor.Idle] is false until they have one.
 
 // Due returns at most limit verdicts that are due now, earliest first: [command.ExpireLease], [command.ExpireRun],
 // [command.EnforceCancel] and [command.ExpireLock], and then [command.FailGivenBack]. The caller must set the field MaxBytes in those
-// that have it. A verdict is not returned again before Answered is called for it.
+// that have it. A verdict is not returned again before Settled is called for it.
 func (l *Lessor) Due(limit int) []command.Command { return l.due(limit, l.now) }
 
 // DueAnyway is like Due, but returns only verdicts that need no counted time: cancels of runs without a holder. These have the
@@ -85,9 +85,9 @@ func (l *Lessor) NextStart() (event.Time, bool) {
 	return event.Time(l.sleepers[0].key / time.Millisecond), true
 }
 
-// Answered says that a verdict has been applied or has failed. Call Changed with its changes first. If nothing
+// Settled says that a verdict has been applied or has failed. Call Changed with its changes first. If nothing
 // has changed, the verdict is due again after the given time.
-func (l *Lessor) Answered(verdict command.Command, again time.Duration) {
+func (l *Lessor) Settled(verdict command.Command, again time.Duration) {
 	l.undecided = max(0, l.undecided-1)
 	it := l.items[nameOf(verdict)]
 	if it == nil || !it.pending {

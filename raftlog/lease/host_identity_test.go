@@ -29,7 +29,7 @@ func TestHostsOfTwoTenantsCanHaveOneName(t *testing.T) {
 			between(s)
 			want(t, "acme", s.take(s.enter("agent-0", "acme:", 10)), "acme:1")
 			want(t, "beta, beside its suspect", s.take(s.enter("agent-0", "beta:", 10)))
-			s.change("acme:1", lapsed)
+			s.change("acme:1", expired)
 			want(t, "acme, after a death", s.take(s.enter("agent-0", "acme:", 10)), "acme:1")
 			if strikes := s.runs["acme:1"].Offer.Dispatch.Strikes; strikes != 1 {
 				t.Errorf("the only run of the dead host has %d strikes", strikes)
@@ -59,7 +59,7 @@ func TestRunWithoutAPickDiesWithTheHostOfItsTenant(t *testing.T) {
 	s.take(s.enter("h", "acme:", 1))
 	s.offer("acme:new", nil)
 	s.change("acme:new", func(v *command.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
-	s.change("acme:new", lapsed)
+	s.change("acme:new", expired)
 	if picks := s.Claims().Leave(s.enter("next", "acme:", 1)); len(picks) != 1 || picks[0].Company != 2 {
 		t.Errorf("picks: %+v", picks)
 	}

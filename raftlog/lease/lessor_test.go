@@ -29,7 +29,7 @@ func with(v command.LeaseView, change func(*command.LeaseView)) command.LeaseVie
 }
 
 func released(v *command.LeaseView) { v.State, v.Renewed = event.LeaseStateReleased, false }
-func lapsed(v *command.LeaseView)   { v.State, v.Renewed = event.LeaseStateLapsed, false }
+func expired(v *command.LeaseView)  { v.State, v.Renewed = event.LeaseStateLapsed, false }
 func cancelled(v *command.LeaseView) {
 	v.CancelRequested, v.CancelWithinMs, v.Renewed = true, 3000, false
 }
@@ -51,7 +51,7 @@ type step struct {
 }
 
 var (
-	lapse   = command.ExpireLease{Run: "r", Epoch: 1, Tail: 4}
+	expiry  = command.ExpireLease{Run: "r", Epoch: 1, Tail: 4}
 	expire  = command.ExpireRun{Run: "r", Epoch: 1, Tail: 4}
 	enforce = command.EnforceCancel{Run: "r", Epoch: 1, Tail: 4}
 )
@@ -68,18 +68,18 @@ func TestVerdicts(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"window 0: ends as soon as the lease lapsed": {sees(r), pass(10*second - 1), pass(1, expire), pass(second)},
 		"a window: lapses, then ends": {
-			sees(with(r, windowOf(window(5000)))), pass(10*second - 1), pass(1, lapse),
-			{changed: views(with(with(r, windowOf(window(5000))), lapsed)), finished: lapse}, pass(5*second - 1), pass(1, expire),
+			sees(with(r, windowOf(window(5000)))), pass(10*second - 1), pass(1, expiry),
+			{changed: views(with(with(r, windowOf(window(5000))), expired)), finished: expiry}, pass(5*second - 1), pass(1, expire),
 		},
 		"window 0 and a standby: lapses, and ends when the standby is gone": {
-			sees(r), pass(9 * second), {standBy: 2000}, pass(second, lapse),
-			{changed: views(with(r, lapsed)), finished: lapse}, pass(second - 1), pass(1, expire),
+			sees(r), pass(9 * second), {standBy: 2000}, pass(second, expiry),
+			{changed: views(with(r, expired)), finished: expiry}, pass(second - 1), pass(1, expire),
 		},
 		"window 0 and a standby that has left: ends with the lease": {sees(r), pass(8 * second), {standBy: 2000}, pass(2*second, expire)},
 		"a standby does not renew the lease or hold a release":      {sees(r), {standBy: 2000}, sees(with(r, released), expire)},
 		"no window: lapses and never ends": {
-			sees(with(r, windowOf(nil))), pass(10*second, lapse),
-			{changed: views(with(with(r, windowOf(nil)), lapsed)), finished: lapse}, pass(time.Hour),
+			sees(with(r, windowOf(nil))), pass(10*second, expiry),
+			{changed: views(with(with(r, windowOf(nil)), expired)), finished: expiry}, pass(time.Hour),
 		},
 		"an append renews": {sees(r), pass(9 * second), sees(with(r, appended)), pass(10*second - 1),
 			pass(1, command.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
@@ -101,9 +101,9 @@ func TestVerdicts(t *testing.T) {
 		"a renewal does not put a cancel off":    {sees(r), sees(with(r, cancelled)), pass(2 * second), {renew: 60_000}, pass(second, enforce)},
 		"a cancel seen again is not a new one":   {sees(with(r, cancelled)), pass(2 * second), sees(with(r, cancelled)), pass(second, enforce)},
 		"cancelled and lapsed":                   {sees(with(r, func(v *command.LeaseView) { cancelled(v); v.CancelWithinMs = 60_000 })), pass(10*second, enforce)},
-		"cancelled and nobody holds the lease":   {sees(with(with(r, windowOf(window(9000))), lapsed)), sees(with(with(with(r, windowOf(window(9000))), lapsed), cancelled), enforce)},
-		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, command.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
-		"a lapsed holder's renewal holds an end": {sees(with(with(r, windowOf(window(5000))), lapsed)), pass(4 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
+		"cancelled and nobody holds the lease":   {sees(with(with(r, windowOf(window(9000))), expired)), sees(with(with(with(r, windowOf(window(9000))), expired), cancelled), enforce)},
+		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), expired)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, command.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
+		"a lapsed holder's renewal holds an end": {sees(with(with(r, windowOf(window(5000))), expired)), pass(4 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
 		"a lock lapses":                          {sees(lock), pass(5*second - 1), pass(1, command.ExpireLock{Name: "r", Epoch: 1})},
 		"a free lock is forgotten":               {sees(lock), sees(command.LeaseView{Run: "r", Lock: true, Ended: true}), pass(time.Hour)},
 		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, command.ExpireLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
@@ -125,7 +125,7 @@ func TestVerdicts(t *testing.T) {
 				l.Advance(s.stall, false)
 				l.Changed(s.changed)
 				if s.finished != nil {
-					l.Answered(s.finished, second)
+					l.Settled(s.finished, second)
 				}
 				if s.renew != 0 {
 					if _, err := l.Renew("r", 1, s.renew); err != nil {
@@ -148,12 +148,12 @@ func TestRestartGivesFullTerms(t *testing.T) {
 	short := with(held("short"), func(v *command.LeaseView) { v.LeaseMs = 100 })
 	long := held("long")
 	open := with(with(held("window"), released), windowOf(window(0)))
-	asked := with(with(held("asked"), cancelled), func(v *command.LeaseView) { v.CancelWithinMs = 0 })
+	cancelRequested := with(with(held("asked"), cancelled), func(v *command.LeaseView) { v.CancelWithinMs = 0 })
 	ended := with(held("ended"), func(v *command.LeaseView) { v.Ended = true })
 	l := New()
 	l.Restart(views(held("gone")))
 	l.Advance(9*second, true)
-	l.Restart(views(short, long, open, asked, ended))
+	l.Restart(views(short, long, open, cancelRequested, ended))
 	if l.Len() != 4 {
 		t.Errorf("%d items", l.Len())
 	}
@@ -171,10 +171,10 @@ func TestRestartGivesFullTerms(t *testing.T) {
 func TestRenewals(t *testing.T) {
 	t.Parallel()
 	l := New()
-	l.Changed(views(held("r"), with(held("lapsed"), lapsed), with(held("released"), released),
+	l.Changed(views(held("r"), with(held("lapsed"), expired), with(held("released"), released),
 		with(held("asked"), cancelled), command.LeaseView{Run: "never", TakeoverMs: window(1000)},
 		with(held("late"), func(v *command.LeaseView) { v.LeaseMs = 1 })))
-	l.Changed(views(with(with(held("lapsed"), lapsed), windowOf(window(60_000)))))
+	l.Changed(views(with(with(held("lapsed"), expired), windowOf(window(60_000)))))
 	l.Advance(2*time.Millisecond, true)
 	if due := l.Due(1); len(due) != 1 { // one of two: "late" or "released"
 		t.Fatalf("due %v", due)
@@ -231,7 +231,7 @@ func TestLocksAreNotRevivedAndRemain(t *testing.T) {
 		t.Errorf("a lock is not a run: %v", err)
 	}
 	v.Ended = true
-	l.Changed(views(v, with(held("r"), lapsed)))
+	l.Changed(views(v, with(held("r"), expired)))
 	if _, ok := l.RemainingLock("k"); ok {
 		t.Error("a free lock remains")
 	}
@@ -322,7 +322,7 @@ func TestHeard(t *testing.T) {
 	}{
 		"held":                   {r, 1, 9 * second, 19 * second},
 		"another epoch":          {r, 2, 9 * second, 10 * second},
-		"lapsed":                 {with(r, lapsed), 1, 4 * second, 14 * second},
+		"lapsed":                 {with(r, expired), 1, 4 * second, 14 * second},
 		"released":               {with(r, released), 1, 4 * second, 5 * second},
 		"a longer lease already": {with(r, func(v *command.LeaseView) { v.LeaseMs = 60_000 }), 1, 0, 60 * second},
 	} {
@@ -350,7 +350,7 @@ func TestDueAnyway(t *testing.T) {
 	l := New()
 	l.Advance(second, true)
 	cancelledLater := with(with(held("held"), cancelled), windowOf(window(0)))
-	gone := with(with(with(held("r"), lapsed), cancelled), windowOf(window(60_000)))
+	gone := with(with(with(held("r"), expired), cancelled), windowOf(window(60_000)))
 	l.Changed(views(held("other"), cancelledLater, gone))
 	if due := l.DueAnyway(9); !reflect.DeepEqual(due, verdicts(enforce)) {
 		t.Errorf("%+v", due)
@@ -367,7 +367,7 @@ func TestExpiring(t *testing.T) {
 	l.Restart([]command.LeaseView{
 		with(held("short"), func(v *command.LeaseView) { v.LeaseMs, v.Epoch = 2000, 7 }),
 		with(held("long"), func(v *command.LeaseView) { v.LeaseMs = 60_000 }),
-		with(held("lapsed"), lapsed), with(held("released"), released),
+		with(held("lapsed"), expired), with(held("released"), released),
 	})
 	l.Advance(500*time.Millisecond, true)
 	got := l.Expiring(2 * time.Second)

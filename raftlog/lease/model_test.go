@@ -15,11 +15,11 @@ import (
 
 // modelRun is one run in a simple model of the Lessor, which counts the remaining times down.
 type modelRun struct {
-	view                             command.LeaseView
-	leaseLeft, windowLeft, askedLeft time.Duration
-	pending                          command.Command
-	moved                            bool // something was applied while pending
-	wait                             time.Duration
+	view                              command.LeaseView
+	leaseLeft, windowLeft, cancelLeft time.Duration
+	pending                           command.Command
+	moved                             bool // something was applied while pending
+	wait                              time.Duration
 }
 
 type model struct {
@@ -31,7 +31,7 @@ func (m *model) pass(d time.Duration) {
 	for _, r := range m.runs {
 		r.leaseLeft -= d
 		r.windowLeft -= d
-		r.askedLeft -= d
+		r.cancelLeft -= d
 		r.wait -= d
 	}
 }
@@ -65,7 +65,7 @@ func (m *model) due() []command.Command {
 		}
 		switch {
 		case v.CancelRequested:
-			if !isHeld || r.leaseLeft <= 0 || r.askedLeft <= 0 {
+			if !isHeld || r.leaseLeft <= 0 || r.cancelLeft <= 0 {
 				due = append(due, command.EnforceCancel{Run: id, Epoch: v.Epoch, Tail: v.Tail})
 			}
 		case isHeld && r.leaseLeft <= 0 && (window == nil || *window > 0):
@@ -150,12 +150,12 @@ func (m *model) applyVerdict(t *rapid.T) {
 	case command.EnforceCancel:
 		valid = !lost && c.Epoch == r.view.Epoch && c.Tail == r.view.Tail && r.view.CancelRequested
 	}
-	if _, lapse := verdict.(command.ExpireLease); valid && !lapse {
+	if _, expiry := verdict.(command.ExpireLease); valid && !expiry {
 		r.view.Ended = true
 		m.l.Changed([]command.LeaseView{r.view})
 		delete(m.runs, r.view.Run)
 	}
-	m.l.Answered(verdict, second)
+	m.l.Settled(verdict, second)
 	r.pending = nil
 	if !r.moved {
 		r.wait = second
@@ -168,9 +168,9 @@ func (m *model) renew(t *rapid.T) {
 	epoch := r.view.Epoch - event.Epoch(rapid.SampledFrom([]uint64{0, 0, 0, 1}).Draw(t, "older"))
 	term := terms.Draw(t, "term")
 	got, err := m.l.Renew(r.view.Run, epoch, term)
-	isHeld, isLapsed := r.view.State == event.LeaseStateHeld, r.view.State == event.LeaseStateLapsed
+	isHeld, isExpired := r.view.State == event.LeaseStateHeld, r.view.State == event.LeaseStateLapsed
 	switch {
-	case epoch != r.view.Epoch || (!isHeld && !isLapsed):
+	case epoch != r.view.Epoch || (!isHeld && !isExpired):
 		if !errors.Is(err, event.ErrFenced) {
 			t.Fatalf("renewal of %+v at %d: %v", r.view, epoch, err)
 		}
@@ -185,7 +185,7 @@ func (m *model) renew(t *rapid.T) {
 	default:
 		r.windowLeft = max(r.windowLeft, ms(term))
 	}
-	want := Renewal{Left: ms(term), CancelRequested: r.view.CancelRequested, Write: isLapsed || term > r.view.LeaseMs}
+	want := Renewal{Left: ms(term), CancelRequested: r.view.CancelRequested, Write: isExpired || term > r.view.LeaseMs}
 	if err != nil || got != want {
 		t.Fatalf("renewed %+v: %+v, %v; want %+v", r.view, got, err, want)
 	}
@@ -240,7 +240,7 @@ func TestLessorAgainstModel(t *testing.T) {
 					t.Skip("asked already")
 				}
 				r.view.CancelRequested, r.view.CancelWithinMs = true, terms.Draw(t, "within")
-				r.askedLeft = ms(r.view.CancelWithinMs)
+				r.cancelLeft = ms(r.view.CancelWithinMs)
 				m.apply(r, false, false)
 			},
 			"end": func(t *rapid.T) {
@@ -265,7 +265,7 @@ func TestLessorAgainstModel(t *testing.T) {
 					if r.view.TakeoverMs != nil {
 						r.windowLeft = max(ms(*r.view.TakeoverMs), 2*second)
 					}
-					r.askedLeft = max(ms(r.view.CancelWithinMs), 2*second)
+					r.cancelLeft = max(ms(r.view.CancelWithinMs), 2*second)
 					r.pending, r.moved, r.wait = nil, false, 0
 				}
 				m.l.Restart(all)

@@ -106,7 +106,7 @@ func (l *leading) expect(responses []uint64, sent ...string) {
 	l.wire.sent = nil
 }
 
-func TestEarlyAnswerWaitsForTheLeadersDisk(t *testing.T) {
+func TestEarlyResponseWaitsForTheLeadersDisk(t *testing.T) {
 	lead(t, func(l *leading) {
 		durable := l.early.Writing(commands(11, 12))
 		l.expect(nil, "2 after 10 of term 2, commit 9")

@@ -14,7 +14,7 @@ import (
 var ErrNeeded = errors.New("the cluster has moved runs to its archive, and this node has no archive")
 
 // Archive is the archive as one node sees it. Call [New], open the state machine with [Archive.Packs] and the log with
-// [Archive.Answer], which serves the requests of other nodes. Then call [Archive.Start]. After that, all methods can be
+// [Archive.HandleRequest], which serves the requests of other nodes. Then call [Archive.Start]. After that, all methods can be
 // called from any goroutine.
 type Archive struct {
 	node

@@ -67,8 +67,8 @@ func (a *response) err() error {
 	return nil
 }
 
-// Answer handles a request from another node's archive. After an error, that node can send it again.
-func (a *Archive) Answer(ctx context.Context, body []byte) ([]byte, error) {
+// HandleRequest handles a request from another node's archive. After an error, that node can send it again.
+func (a *Archive) HandleRequest(ctx context.Context, body []byte) ([]byte, error) {
 	var q request
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("not a request about the archive: %w", err)

@@ -27,8 +27,8 @@ type State interface {
 	Changes(ctx context.Context, from event.Offset, most int) (reads.ChangePage, error)
 	WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (reads.StepRecordPage, error)
-	// Asker returns the run that has raised the interrupt, or nil.
-	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
+	// InterruptedRun returns the run that has raised the interrupt, or nil.
+	InterruptedRun(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
 	Clock() command.Clock
 }
 

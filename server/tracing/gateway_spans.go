@@ -22,7 +22,7 @@ func (t *Tracer) Wrap(c *gateway.Config) {
 	if t.endExport != nil {
 		c.Log, c.Reader = parentSettingLog{c.Log, c.Reader, t.sampler}, parentAddingReader{c.Reader, t.sampler}
 	}
-	c.OnAnswer = recordResponse
+	c.OnResponse = recordResponse
 	c.Log = tracedLog{c.Log, t}
 	c.Reader = tracedReader{c.Reader, t}
 	if c.Threads != nil {

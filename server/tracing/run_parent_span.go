@@ -121,14 +121,14 @@ func (l parentSettingLog) parentFor(ctx context.Context, c *command.CreateRun) t
 
 // interruptedRun returns the run that a new run resumes. After an error it is nil, because a trace must not fail a request.
 func (l parentSettingLog) interruptedRun(ctx context.Context, c *command.CreateRun) *event.Run {
-	// Dialogue.Answers are the interrupts that the run's RUN_STARTED resumes, and Asker returns the run that has raised one.
+	// Dialogue.Decisions name the interrupts that the run's RUN_STARTED resumes, and InterruptedRun returns the run that has raised one.
 	if c.Started == nil || c.Started.Header.Dialogue == nil || len(c.Started.Header.Dialogue.Decisions) == 0 {
 		return nil
 	}
 	interruptID := c.Started.Header.Dialogue.Decisions[0].InterruptID
-	interruptedRun, _ := l.runs.Asker(ctx, c.Thread, interruptID)
+	interruptedRun, _ := l.runs.InterruptedRun(ctx, c.Thread, interruptID)
 	if interruptedRun == nil && l.ReadIndex(ctx) == nil { // this node may not have applied the interrupt yet
-		interruptedRun, _ = l.runs.Asker(ctx, c.Thread, interruptID)
+		interruptedRun, _ = l.runs.InterruptedRun(ctx, c.Thread, interruptID)
 	}
 	return interruptedRun
 }

@@ -57,8 +57,8 @@ func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, er
 		return nil, err
 	}
 	// A run that resumes an interrupt or retries a run can execute tool calls that the earlier run has made. The names and arguments
-	// of these calls are only in the earlier run. b.Answers returns the id of the interrupt that the run resumes, or "".
-	earlier := r.continued(ctx, &run, b.Answers())
+	// of these calls are only in the earlier run. b.ResumedInterrupt returns the id of the interrupt that the run resumes, or "".
+	earlier := r.continued(ctx, &run, b.ResumedInterrupt())
 	for i := 0; i < len(earlier) && b.LacksCalls(); i++ {
 		_ = r.each(ctx, earlier[i].RunID, b.AddEarlier) // after an error, a tool has no name
 	}
@@ -109,9 +109,9 @@ func (r *runReader) continued(ctx context.Context, run *event.Run, interruptID s
 			earlier = append(earlier, failed)
 		}
 	}
-	// Asker returns the run that has raised the interrupt. Ids of interrupts can be used again, so the result must be an earlier run.
+	// InterruptedRun returns the run that has raised the interrupt. Ids of interrupts can be used again, so the result must be an earlier run.
 	if interruptID != "" {
-		if interrupted, _ := r.state.Asker(ctx, run.ThreadID, interruptID); interrupted != nil && interrupted.RunID != run.RunID && interrupted.StartedAt <= run.StartedAt {
+		if interrupted, _ := r.state.InterruptedRun(ctx, run.ThreadID, interruptID); interrupted != nil && interrupted.RunID != run.RunID && interrupted.StartedAt <= run.StartedAt {
 			earlier = append(earlier, *interrupted)
 		}
 	}

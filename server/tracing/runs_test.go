@@ -138,11 +138,11 @@ func (s *stage) send(node, method, path, header, body string) string {
 	req.Header = http.Header{"Traceparent": {header}, "Content-Type": {"application/json"}}
 	resp := must(s.HTTP.Do(req))
 	defer resp.Body.Close()
-	answer := string(must(io.ReadAll(resp.Body)))
+	response := string(must(io.ReadAll(resp.Body)))
 	if resp.StatusCode/100 != 2 {
-		s.t.Fatalf("%s: %s", path, answer)
+		s.t.Fatalf("%s: %s", path, response)
 	}
-	return answer
+	return response
 }
 
 // write creates and ends a run with one append.
@@ -242,17 +242,17 @@ func TestWhichTraceARunGets(t *testing.T) {
 		return errors.New("it fails")
 	})
 	must(s.client.CreateRun(ctx, client.NewRun{RunID: "asks", TakeoverMs: new(int64(60_000))}))
-	asks := s.run("asks")
+	interrupted := s.run("asks")
 	must(s.client.CreateRun(ctx, client.NewRun{RunID: "answers", ThreadID: "asks", Input: json.RawMessage(`{"resume":[{"interruptId":"q","status":"resolved"}]}`)}))
-	answers := s.run("answers")
-	if answers.trace != asks.trace || answers.parent != asks.id || len(answers.Links) != 1 || answers.Status.GetCode() != otlp.Status_STATUS_CODE_ERROR {
-		t.Errorf("the question is %v, and the answer %v", asks, answers)
+	resuming := s.run("answers")
+	if resuming.trace != interrupted.trace || resuming.parent != interrupted.id || len(resuming.Links) != 1 || resuming.Status.GetCode() != otlp.Status_STATUS_CODE_ERROR {
+		t.Errorf("the question is %v, and the answer %v", interrupted, resuming)
 	}
 	var retry event.Run
 	if err := json.Unmarshal([]byte(s.send("n1", "POST", "/v1/runs/answers/retry", request, "{}")), &retry); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.run(retry.RunID); got.trace != asks.trace || hex.EncodeToString(got.Links[0].SpanId) != answers.id {
+	if got := s.run(retry.RunID); got.trace != interrupted.trace || hex.EncodeToString(got.Links[0].SpanId) != resuming.id {
 		t.Errorf("the retry is %v", got)
 	}
 

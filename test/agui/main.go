@@ -34,7 +34,7 @@ type folded struct {
 	State    json.RawMessage `json:"state"`
 }
 
-type answer struct {
+type output struct {
 	Events   []json.RawMessage   `json:"events"`
 	Prefixes []folded            `json:"prefixes"`
 	Preludes [][]json.RawMessage `json:"preludes,omitempty"`
@@ -69,10 +69,10 @@ func run(in io.Reader, out io.Writer, tell func(events []json.RawMessage, held [
 	}
 }
 
-func fold(events []json.RawMessage, held []string, preludes bool) answer {
+func fold(events []json.RawMessage, held []string, preludes bool) output {
 	transcript, state := projection.New(projection.KindTranscript), projection.New(projection.KindState)
 	names := projection.NamesOf(projection.New(projection.KindTranscript))
-	var a answer
+	var a output
 	for i, raw := range events {
 		if preludes && i > 0 { // before the first event there is nothing to join
 			var p []json.RawMessage

@@ -161,27 +161,27 @@ func get(t *testing.T, n *localnode.Node, path string) string {
 	return fmt.Sprintf("%d %s", resp.StatusCode, must(io.ReadAll(resp.Body))(t))
 }
 
-// answers returns the responses of the routes that read these runs and their threads, by path.
-func (c *cluster) answers(ids ...event.RunID) map[string]string {
+// responses returns the responses of the routes that read these runs and their threads, by path.
+func (c *cluster) responses(ids ...event.RunID) map[string]string {
 	c.t.Helper()
 	get(c.t, c.Nodes[0], "/v1/runs?consistency=linearizable") // the node may not have applied the last write
-	answers := map[string]string{}
+	responses := map[string]string{}
 	for _, id := range ids {
 		run, thread := "/v1/runs/"+string(id), "/v1/threads/"+string(must(c.Client.Run(c.t.Context(), id, client.View{}))(c.t).ThreadID)
 		for _, path := range []string{run, eventsOf(id), run + "/transcript", run + "/tools", run + "/state", thread} {
-			if answers[path] = get(c.t, c.Nodes[0], path); !strings.HasPrefix(answers[path], "200 ") {
-				c.t.Fatalf("%s: %s", path, answers[path])
+			if responses[path] = get(c.t, c.Nodes[0], path); !strings.HasPrefix(responses[path], "200 ") {
+				c.t.Fatalf("%s: %s", path, responses[path])
 			}
 		}
 	}
-	return answers
+	return responses
 }
 
-// expectAnswers checks that every node gives these responses.
-func (c *cluster) expectAnswers(answers map[string]string) {
+// expectResponses checks that every node gives these responses.
+func (c *cluster) expectResponses(responses map[string]string) {
 	c.t.Helper()
 	for _, n := range c.Nodes {
-		for path, want := range answers {
+		for path, want := range responses {
 			if got := get(c.t, n, path); got != want {
 				c.t.Fatalf("%s answers %s with\n%.2000s\nwant\n%.2000s", n.ID, path, got, want)
 			}

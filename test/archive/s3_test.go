@@ -24,14 +24,14 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	old := newCluster(t, 3, b.flags()...).restart()
 	oldID := must(old.Client.Cluster(t.Context()))(t).ClusterID
 	ids := old.writeAll("archived", generated(20)...)
-	answers := old.answers(ids...)
+	responses := old.responses(ids...)
 	old.archiveAll(len(ids))
 	old.command(true, "doctor", b.url()+" has 20 runs")
 	old.awaitDropped(b, ids[len(ids)-1])
-	old.expectAnswers(answers)
+	old.expectResponses(responses)
 
 	// These runs are only in the log objects of the backup.
-	maps.Copy(answers, old.answers(old.writeAll("recent", generated(3)...)...))
+	maps.Copy(responses, old.responses(old.writeAll("recent", generated(3)...)...))
 	old.await("the backup is complete", func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
 	for _, n := range old.Nodes {
 		n.Kill()
@@ -44,7 +44,7 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	restored := newCluster(t, 1, b.flags()...)
 	n := restored.Nodes[0]
 	runlog(t, true, []string{"restore", file, "--keep-keys", "--resume", "--id", n.ID, "--data", n.Dir, "--bootstrap", restored.Members()})
-	restored.restart().expectAnswers(answers)
+	restored.restart().expectResponses(responses)
 
 	restored.archiveAll(len(ids) + 3)
 	restored.await("it has copied the old packs", func(s event.ArchiveStatus) bool { return s.InheritedPacks == 0 })
@@ -52,7 +52,7 @@ func testWholeWay(t *testing.T, b *testBucket) {
 	for _, o := range must(store.List(t.Context(), oldID+"/"))(t) {
 		check(t, store.Delete(t.Context(), o.Key))
 	}
-	restored.restart().expectAnswers(answers)
+	restored.restart().expectResponses(responses)
 }
 
 // onlyInBucket returns a node that has dropped its copy of one run, with the responses for this run.
@@ -60,17 +60,17 @@ func onlyInBucket(t *testing.T, b *testBucket, flags ...string) (*cluster, event
 	t.Helper()
 	c := newCluster(t, 1, append(b.flags(), flags...)...).restart()
 	id := c.writeAll("archived", generated(1)...)[0]
-	answers := c.answers(id)
+	responses := c.responses(id)
 	c.archiveAll(1)
 	c.awaitDropped(b, id)
-	return c, id, answers
+	return c, id, responses
 }
 
 // expectOutage checks that an archived run is unavailable, that new runs work, and that the status names the cause.
 // It adds the responses for the new run.
-func (c *cluster) expectOutage(archived event.RunID, cause string, answers map[string]string) {
+func (c *cluster) expectOutage(archived event.RunID, cause string, responses map[string]string) {
 	c.t.Helper()
-	maps.Copy(answers, c.answers(c.writeAll("during-outage", generated(1)...)...))
+	maps.Copy(responses, c.responses(c.writeAll("during-outage", generated(1)...)...))
 	expectText(c.t, "the answer", get(c.t, c.Nodes[0], eventsOf(archived)), "503 ", "archive_unavailable")
 	c.await("the status names the cause: "+cause, func(s event.ArchiveStatus) bool {
 		return s.Problem == event.CodeArchiveUnavailable && strings.Contains(s.ProblemDetail, cause) && s.BackupLagMs > 0
@@ -79,10 +79,10 @@ func (c *cluster) expectOutage(archived event.RunID, cause string, answers map[s
 }
 
 // expectNoLoss checks that the node recovers by itself, and that the bucket gets all runs.
-func (c *cluster) expectNoLoss(b *testBucket, runs int, answers map[string]string) {
+func (c *cluster) expectNoLoss(b *testBucket, runs int, responses map[string]string) {
 	c.t.Helper()
 	c.await("the backup has caught up", func(s event.ArchiveStatus) bool { return s.BackupLagMs == 0 })
-	c.expectAnswers(answers)
+	c.expectResponses(responses)
 	c.archiveAll(runs)
 	runlog(c.t, true, append([]string{"verify"}, b.flags()...))
 }
@@ -91,15 +91,15 @@ func TestWrongCredentials(t *testing.T) {
 	t.Parallel()
 	b, file := seaweedServer(t).newBucket(t), filepath.Join(t.TempDir(), "credentials")
 	writeCredentials(t, file, accessKey, secretKey)
-	c, id, answers := onlyInBucket(t, b, "--archive-credentials", file)
+	c, id, responses := onlyInBucket(t, b, "--archive-credentials", file)
 
 	writeCredentials(t, file, accessKey, "a-wrong-secret")
 	const cause = "access is denied: check the credentials"
-	c.expectOutage(id, cause, answers)
+	c.expectOutage(id, cause, responses)
 	runlog(t, false, append([]string{"verify", "--archive-credentials", file}, b.flags()...), cause)
 
 	writeCredentials(t, file, accessKey, secretKey)
-	c.expectNoLoss(b, 2, answers)
+	c.expectNoLoss(b, 2, responses)
 }
 
 func TestMissingBucket(t *testing.T) {
@@ -110,16 +110,16 @@ func TestMissingBucket(t *testing.T) {
 	const cause = "the bucket does not exist"
 	runlog(t, false, append([]string{"serve", "--check", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft, "--bootstrap", c.Members()}, c.Flags...), b.url(), cause)
 
-	answers := c.restart().answers(c.writeAll("early", generated(1)...)...)
+	responses := c.restart().responses(c.writeAll("early", generated(1)...)...)
 	c.command(false, "cluster archive on", b.url(), cause)
 	b.create(t)
-	c.expectNoLoss(b, 1, answers)
+	c.expectNoLoss(b, 1, responses)
 }
 
 func TestSlowBucket(t *testing.T) {
 	t.Parallel()
 	b := seaweedServer(t).newBucket(t)
-	c, id, answers := onlyInBucket(t, b)
+	c, id, responses := onlyInBucket(t, b)
 
 	recovered := make(chan struct{})
 	b.intercept.Store(new(func(_ http.ResponseWriter, r *http.Request) bool {
@@ -132,16 +132,16 @@ func TestSlowBucket(t *testing.T) {
 			return true
 		}
 	}))
-	c.expectOutage(id, "did not respond", answers)
+	c.expectOutage(id, "did not respond", responses)
 
 	close(recovered)
-	c.expectNoLoss(b, 2, answers)
+	c.expectNoLoss(b, 2, responses)
 }
 
 func TestChangedPack(t *testing.T) {
 	t.Parallel()
 	ctx, b := t.Context(), seaweedServer(t).newBucket(t)
-	c, id, answers := onlyInBucket(t, b)
+	c, id, responses := onlyInBucket(t, b)
 	store := bucket.Sub(b.store(t), must(c.Client.Cluster(ctx))(t).ClusterID)
 	key := must(store.List(ctx, "packs/"))(t)[0].Key
 	pack := must(bucket.Read(ctx, store, key, 0, bucket.ToEnd))(t)
@@ -161,7 +161,7 @@ func TestChangedPack(t *testing.T) {
 	c.command(false, "doctor", "1 missing or changed pack")
 
 	check(t, store.Put(ctx, key, bytes.NewReader(pack)))
-	c.expectNoLoss(b, 1, answers)
+	c.expectNoLoss(b, 1, responses)
 }
 
 func TestDoctorWarnsAboutTheBucket(t *testing.T) { withEachServer(t, testDoctorWarnsAboutTheBucket) }

@@ -53,8 +53,8 @@ func callStories() []callStory {
 	edits := decisionWith(`{"type":"edit","edited_action":{"name":"weather","args":{}}}`)
 	approvesWithHistory := strings.Replace(approves, "[]", `[`+callMessage+
 		`,{"id":"IDdenied","role":"tool","toolCallId":"ID","content":"denied","metadata":{"denied":true}}]`, 1)
-	asks := []string{refund, interruptWith(`"reason":"tool_approval","toolCallId":"ID"`)}
-	asksForInput := []string{refund, interruptWith(`"reason":"input_required","toolCallId":"ID"`)}
+	raises := []string{refund, interruptWith(`"reason":"tool_approval","toolCallId":"ID"`)}
+	raisesForInput := []string{refund, interruptWith(`"reason":"input_required","toolCallId":"ID"`)}
 	labelled := []string{refund, interruptWith(`"reason":"approval","toolCallId":"ID"`)}
 	paid, unmarked := resultOf("ID", "paid", ""), resultOf("ID", "no", "")
 	denial, failure := resultOf("ID", "denied", `"denied":true`), resultOf("ID", "declined", `"failed":true`)
@@ -71,36 +71,36 @@ func callStories() []callStory {
 		story("lost", interrupted, run(refund, cutOff)),
 		story("lost-without-mark", interrupted, run(refund, strings.Replace(cutOff, `"interrupted":true`, "", 1))),
 		story("snapshot-without-mark", failed, run(refund, failure, snapshot)),
-		story("late-snapshot-without-mark", failed, asks, run(approves, failure, snapshot)),
-		story("withheld", succeeded, asks, run(approves, withheld)),
-		story("approved", succeeded, asks, run(approves, paid)),
-		story("approved-and-broken", failed, asks, run(approves, failure)),
-		story("approved-and-lost", interrupted, asks, run(approves, cutOff)),
-		story("marked", denied, asks, run(denies, denial)),
-		story("unmarked", denied, asks, run(denies, unmarked)),
-		story("denied-with-error", denied, asks, run(denies, failure)),
-		story("streamed-again", denied, asks, run(denies, refund, unmarked)),
-		story("cancelled", denied, asks, run(cancels, unmarked)),
-		story("closed-later", denied, asks, run(denies), run(unmarked)),
-		story("made-anew", succeeded, asks, run(denies), run(refund, paid)),
-		story("ignored", denied, asks, run(notAnswered)),
-		story("paid-then-denied", succeeded, asks, run(approves, paid, fails), run(denies, denial)),
-		story("denied-then-paid", succeeded, asks, run(denies, unmarked, fails), run(approves, paid)),
-		story("denial-corrected", succeeded, asks, run(denies, denial, fails), run(approvesWithHistory, strings.Replace(paid, "IDpaid", "IDdenied", 1))),
-		story("approved-then-denied", interrupted, asks, run(approves, fails), run(denies, denial)),
-		story("input", succeeded, asksForInput, run(denies, unmarked)),
-		story("input-ignored", interrupted, asksForInput, run(notAnswered)),
+		story("late-snapshot-without-mark", failed, raises, run(approves, failure, snapshot)),
+		story("withheld", succeeded, raises, run(approves, withheld)),
+		story("approved", succeeded, raises, run(approves, paid)),
+		story("approved-and-broken", failed, raises, run(approves, failure)),
+		story("approved-and-lost", interrupted, raises, run(approves, cutOff)),
+		story("marked", denied, raises, run(denies, denial)),
+		story("unmarked", denied, raises, run(denies, unmarked)),
+		story("denied-with-error", denied, raises, run(denies, failure)),
+		story("streamed-again", denied, raises, run(denies, refund, unmarked)),
+		story("cancelled", denied, raises, run(cancels, unmarked)),
+		story("closed-later", denied, raises, run(denies), run(unmarked)),
+		story("made-anew", succeeded, raises, run(denies), run(refund, paid)),
+		story("ignored", denied, raises, run(notAnswered)),
+		story("paid-then-denied", succeeded, raises, run(approves, paid, fails), run(denies, denial)),
+		story("denied-then-paid", succeeded, raises, run(denies, unmarked, fails), run(approves, paid)),
+		story("denial-corrected", succeeded, raises, run(denies, denial, fails), run(approvesWithHistory, strings.Replace(paid, "IDpaid", "IDdenied", 1))),
+		story("approved-then-denied", interrupted, raises, run(approves, fails), run(denies, denial)),
+		story("input", succeeded, raisesForInput, run(denies, unmarked)),
+		story("input-ignored", interrupted, raisesForInput, run(notAnswered)),
 		story("labelled", succeeded, labelled, run(denies, unmarked)),
 		story("labelled-ignored", denied, labelled, run(notAnswered)),
-		story("id-returns", succeeded, asks, run(callOf("ID", "weather"), paid)),
-		story("edited", succeeded, asks, run(edits, callOf("ID", "weather"), paid)),
-		story("edited-then-denied", interrupted, asks, run(edits, callOf("ID", "weather"), fails), run(denies, refund, denial)),
+		story("id-returns", succeeded, raises, run(callOf("ID", "weather"), paid)),
+		story("edited", succeeded, raises, run(edits, callOf("ID", "weather"), paid)),
+		story("edited-then-denied", interrupted, raises, run(edits, callOf("ID", "weather"), fails), run(denies, refund, denial)),
 		{"reviewed", []event.CallOutcome{succeeded, denied}, [][]string{
 			{refund, callOf("ID-b", "refund"), interruptWith(`"reason":"input_required","message":` + strconv.Quote(review))},
 			{decisionWith(`{"decisions":[{"type":"approve"},{"type":"reject"}]}`), paid, resultOf("ID-b", "no", "")},
 		}},
 		{"open", nil, [][]string{{refund}}},
-		{"waiting", nil, [][]string{asks}},
+		{"waiting", nil, [][]string{raises}},
 	}
 }
 

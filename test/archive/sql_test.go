@@ -38,7 +38,7 @@ func TestQueries(t *testing.T) {
 	duckdb, ctx, dir := program(t, "duckdb"), t.Context(), t.TempDir()
 	c := newCluster(t, 1, "--archive", dir).restart()
 	blocks := sqlOf(t, "howto/inspect.md")
-	queries := []func([]apiRun) [][]any{toolFigures, questions}
+	queries := []func([]apiRun) [][]any{toolFigures, refundMessages}
 	if len(blocks) != 1+len(queries) {
 		t.Fatalf("the page has %d blocks of SQL", len(blocks))
 	}
@@ -131,7 +131,7 @@ func sqlOf(t *testing.T, page string) [][]string {
 
 // writeShop writes runs with everything that the queries look for, and with half surrogate pairs in every field.
 func (c *cluster) writeShop() []event.RunID {
-	const question = `{"id":"q1","role":"user","content":"Can I get a REFUND? \ud83d"}`
+	const userMessage = `{"id":"q1","role":"user","content":"Can I get a REFUND? \ud83d"}`
 	call := func(id, name, result string) []string {
 		return []string{
 			`{"type":"TOOL_CALL_START","toolCallId":"` + id + `","toolCallName":"` + name + `"}`,
@@ -141,7 +141,7 @@ func (c *cluster) writeShop() []event.RunID {
 		}
 	}
 	return []event.RunID{
-		c.write(client.NewRun{RunID: "shop-1", ThreadID: "shop", Metadata: []byte(`{"customer":"a"}`), Input: []byte(`{"messages":[` + question + `]}`)}, slices.Concat(
+		c.write(client.NewRun{RunID: "shop-1", ThreadID: "shop", Metadata: []byte(`{"customer":"a"}`), Input: []byte(`{"messages":[` + userMessage + `]}`)}, slices.Concat(
 			call("c1", "halves", `"content":"{\"name\":\"\ude00\"}"`),
 			call("c2", "pay", `"content":"declined","metadata":{"failed":true}`),
 			[]string{
@@ -156,7 +156,7 @@ func (c *cluster) writeShop() []event.RunID {
 			})...),
 		c.write(client.NewRun{
 			RunID: "shop-2", ThreadID: "shop", ParentRunID: "shop-1", Metadata: []byte(`{"customer":"a","note":"\ud83d"}`),
-			Input: []byte(`{"messages":[` + question + `,{"id":"q2","role":"user","content":[{"type":"text","text":"Where is my re"},{"type":"text","text":"fund?"}]}]}`),
+			Input: []byte(`{"messages":[` + userMessage + `,{"id":"q2","role":"user","content":[{"type":"text","text":"Where is my re"},{"type":"text","text":"fund?"}]}]}`),
 		}, append(call("c2", "pay", `"content":"paid"`), `{"type":"RUN_ERROR","code":"limit","message":"too long \ud83d","usage":[{"model":"small","inputTokens":7,"outputTokens":1}]}`)...),
 	}
 }
@@ -287,7 +287,7 @@ func toolFigures(runs []apiRun) (rows [][]any) {
 	return rows
 }
 
-func questions(runs []apiRun) (rows [][]any) {
+func refundMessages(runs []apiRun) (rows [][]any) {
 	seen := map[pair]bool{}
 	for _, r := range runs {
 		for _, m := range r.messages {

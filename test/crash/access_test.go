@@ -114,15 +114,15 @@ func (v *visitor) send(credential, request, body string, headers ...string) (int
 // must is like send, but the request must succeed. It returns a field of the response.
 func (v *visitor) must(credential, request, body, member string, headers ...string) string {
 	v.t.Helper()
-	status, answer := v.send(credential, request, body, headers...)
+	status, response := v.send(credential, request, body, headers...)
 	if status/100 != 2 {
-		v.t.Fatalf("%s: %d %s", request, status, answer)
+		v.t.Fatalf("%s: %d %s", request, status, response)
 	}
 	var o map[string]any
 	if member == "" {
 		return ""
 	}
-	if err := json.Unmarshal([]byte(answer), &o); err != nil {
+	if err := json.Unmarshal([]byte(response), &o); err != nil {
 		v.t.Fatal(err)
 	}
 	return fmt.Sprint(o[member])
@@ -182,17 +182,17 @@ func checkTable(t *testing.T, v *visitor, root, x string) {
 			if strings.Contains(request, "ticket=") {
 				credential = inURL[i]
 			}
-			status, answer := v.send(credential, request, body, r.headers...)
+			status, response := v.send(credential, request, body, r.headers...)
 			if !matches(r.want[i], status) {
-				t.Errorf("%s: %s %s: %d %.300s, want %s", who, request, body, status, answer, r.want[i])
+				t.Errorf("%s: %s %s: %d %.300s, want %s", who, request, body, status, response, r.want[i])
 			}
-			if i == 2 && status == 200 && strings.Contains(answer, "globex") {
-				t.Errorf("K: %s shows another tenant: %s", request, answer)
+			if i == 2 && status == 200 && strings.Contains(response, "globex") {
+				t.Errorf("K: %s shows another tenant: %s", request, response)
 			}
 		}
 		if r.want[0] != "2xx" {
-			if status, answer := v.send("", strings.Replace(request, "?ticket=%s", "", 1), body, r.headers...); status != 401 {
-				t.Errorf("nobody: %s: %d %.300s", request, status, answer)
+			if status, response := v.send("", strings.Replace(request, "?ticket=%s", "", 1), body, r.headers...); status != 401 {
+				t.Errorf("nobody: %s: %d %.300s", request, status, response)
 			}
 		}
 	}
@@ -236,8 +236,8 @@ func checkTable(t *testing.T, v *visitor, root, x string) {
 	// The first three responses to B are the same, so B cannot find out which of these runs exist.
 	same := map[string]bool{}
 	for _, id := range []string{"acme:other", "acme:none", "globex:x"} {
-		_, answer := v.send(callers[0], names.Replace("GET /v1/runs/"+id), "")
-		same[answer] = true
+		_, response := v.send(callers[0], names.Replace("GET /v1/runs/"+id), "")
+		same[response] = true
 	}
 	if len(same) != 1 {
 		t.Errorf("B can tell the runs apart: %v", same)
@@ -247,7 +247,7 @@ func checkTable(t *testing.T, v *visitor, root, x string) {
 		t.Errorf("a ticket for more than K may do: %d", status)
 	}
 	checkTakenOver(v, root, names, callers, check)
-	checkAnswer(v, root, names, run, callers)
+	checkResume(v, root, names, run, callers)
 	checkFleet(v, root, x, k)
 	checkInvalid(v, root, names)
 }
@@ -270,8 +270,8 @@ func checkTakenOver(v *visitor, root string, names *strings.Replacer, _ [3]strin
 	check(row{"POST /v1/runs/acme:job-1/events", `{"type":"CUSTOM","name":"n","value":1}`, [3]string{"403", "409", "409"}, []string{"Run-Epoch: 1"}})
 }
 
-// checkAnswer: an untrusted host cannot decide on an interrupt with the RUN_STARTED of its run.
-func checkAnswer(v *visitor, root string, names *strings.Replacer, run func(id, thread, more string), callers [3]string) {
+// checkResume: an untrusted host cannot decide on an interrupt with the RUN_STARTED of its run.
+func checkResume(v *visitor, root string, names *strings.Replacer, run func(id, thread, more string), callers [3]string) {
 	v.t.Helper()
 	run("acme:answer-0", "acme:answer", "")
 	v.must(root, names.Replace("POST /v1/runs/acme:answer-0/events"),
@@ -283,8 +283,8 @@ func checkAnswer(v *visitor, root string, names *strings.Replacer, run func(id, 
 		who, credential string
 		want            int
 	}{{"B", callers[0], 403}, {"H", host, 403}, {"K", callers[2], 200}} {
-		if status, answer := v.send(c.credential, names.Replace("POST /v1/runs/acme:answer-1/events"), body, "Run-Epoch: 1"); status != c.want {
-			v.t.Errorf("%s answers an interrupt: %d %s, want %d", c.who, status, answer, c.want)
+		if status, response := v.send(c.credential, names.Replace("POST /v1/runs/acme:answer-1/events"), body, "Run-Epoch: 1"); status != c.want {
+			v.t.Errorf("%s answers an interrupt: %d %s, want %d", c.who, status, response, c.want)
 		}
 	}
 }
@@ -302,10 +302,10 @@ func checkFleet(v *visitor, root, x, k string) {
 		who, credential string
 		released        string
 	}{{"H", host, ids[0]}, {"K", k, ids[1]}, {"the root key", root, ids[2]}} {
-		status, answer := v.send(c.credential, "DELETE /v1/leases", holder)
+		status, response := v.send(c.credential, "DELETE /v1/leases", holder)
 		for _, id := range ids {
-			if status != 200 || strings.Contains(answer, id) != (id == c.released) {
-				v.t.Errorf("%s releases %s: %d %s", c.who, c.released, status, answer)
+			if status != 200 || strings.Contains(response, id) != (id == c.released) {
+				v.t.Errorf("%s releases %s: %d %s", c.who, c.released, status, response)
 			}
 		}
 	}
@@ -326,8 +326,8 @@ func checkInvalid(v *visitor, root string, names *strings.Replacer) {
 	revoked := v.must(root, "POST /v1/keys/"+id+"/rotate", `{"graceMs":0}`, "key")
 	v.must(root, "DELETE /v1/keys/"+id, "", "")
 	request := names.Replace("GET /v1/threads/acme:42")
-	if status, answer := v.send(valid, request, ""); status != 200 {
-		v.t.Errorf("a ticket that a program has signed: %d %s", status, answer)
+	if status, response := v.send(valid, request, ""); status != 200 {
+		v.t.Errorf("a ticket that a program has signed: %d %s", status, response)
 	}
 	for what, credential := range map[string]string{
 		"expired": jwt(key, "EdDSA", claims(time.Now().Add(-2*time.Hour), grant)), "revoked": revoked,
@@ -335,11 +335,11 @@ func checkInvalid(v *visitor, root string, names *strings.Replacer) {
 		"of another key": jwt(other, "EdDSA", claims(time.Now(), grant)),
 		"alg none":       jwt(key, "none", claims(time.Now(), grant)), "alg HS256": jwt(key, "HS256", claims(time.Now(), grant)),
 	} {
-		if status, answer := v.send(credential, request, ""); status != 401 {
-			v.t.Errorf("%s: %d %s", what, status, answer)
+		if status, response := v.send(credential, request, ""); status != 401 {
+			v.t.Errorf("%s: %d %s", what, status, response)
 		}
 	}
-	if status, answer := v.send(root, request+"?ticket=%s", ""); status != 401 {
-		v.t.Errorf("a key in the URL: %d %s", status, answer)
+	if status, response := v.send(root, request+"?ticket=%s", ""); status != 401 {
+		v.t.Errorf("a key in the URL: %d %s", status, response)
 	}
 }

@@ -117,13 +117,13 @@ func hammer(t *testing.T, n *localnode.Node, run event.RunID, end time.Time, ref
 			unknown.Add(1)
 			return written // the next offset depends on whether this append was written
 		}
-		var answer struct{ FirstOffset event.Offset }
-		err = json.NewDecoder(resp.Body).Decode(&answer)
+		var response struct{ FirstOffset event.Offset }
+		err = json.NewDecoder(resp.Body).Decode(&response)
 		_, _ = io.Copy(io.Discard, resp.Body)
 		resp.Body.Close()
 		switch {
 		case resp.StatusCode == 200 && err == nil:
-			written = append(written, answer.FirstOffset)
+			written = append(written, response.FirstOffset)
 		case resp.StatusCode == 429, resp.StatusCode == 503:
 			refused.Add(1)
 			if resp.Header.Get("Retry-After") == "" {

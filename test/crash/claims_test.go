@@ -83,16 +83,16 @@ func (g *group) member(run, path string) string {
 }
 
 // must sends a request to the first node, and repeats it while the cluster cannot respond. It must succeed.
-func (g *group) must(method, path, body string, header ...string) (answer string) {
+func (g *group) must(method, path, body string, header ...string) (response string) {
 	g.t.Helper()
 	var status int
 	header = append(header, "Idempotency-Key", rand.Text())
 	await.Until(g.t, "it answers "+method+" "+path, func() bool {
-		status, answer = send(g.t, g.Nodes[0], method, path, body, header...)
+		status, response = send(g.t, g.Nodes[0], method, path, body, header...)
 		return status > 0 && status < 500
 	})
 	if status >= 300 {
-		g.t.Fatalf("%s %s %s: %d %s", method, path, body, status, answer)
+		g.t.Fatalf("%s %s %s: %d %s", method, path, body, status, response)
 	}
-	return answer
+	return response
 }

@@ -22,7 +22,7 @@ func TestStopWhileTheArchiveHangs(t *testing.T) {
 	g := prepareGroup(t, t.TempDir(), 1, flags...)
 	g.Start()
 	n := g.Nodes[0]
-	answers(t, n, 200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
+	responds(t, n, 200, "PUT", "/v1/cluster/archive", `{"enabled":true}`)
 	owners := await.Value(t, "there is one owner object", func() []string {
 		files, _ := filepath.Glob(filepath.Join(bucket, "*", "owner")) // the pattern is valid
 		return files
@@ -31,7 +31,7 @@ func TestStopWhileTheArchiveHangs(t *testing.T) {
 	if err := errors.Join(syscall.Mkfifo(pipe, 0o600), os.Rename(pipe, owners[0])); err != nil {
 		t.Fatal(err)
 	}
-	answers(t, n, 200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED"},{"type":"RUN_FINISHED"}]`)
+	responds(t, n, 200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED"},{"type":"RUN_FINISHED"}]`)
 	await.Until(t, "the node reports the archive", func() bool {
 		_, status := send(t, n, "GET", "/v1/cluster/archive", "")
 		return strings.Contains(status, "did not respond")

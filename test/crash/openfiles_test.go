@@ -39,12 +39,12 @@ func TestManyReadersFewFiles(t *testing.T) {
 	appendOne(t, g.Client, "watched", 0, `{"type":"RUN_STARTED"}`)
 	appendOne(t, g.Client, onceRun(n.URL()), 0, `{"type":"RUN_STARTED"}`)
 
-	answers := make(chan int, 300)
+	responses := make(chan int, 300)
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	left := make(chan struct{})
 	defer close(left)
-	for range cap(answers) {
+	for range cap(responses) {
 		readers.Go(func() {
 			own := &http.Transport{}
 			defer own.CloseIdleConnections()
@@ -56,11 +56,11 @@ func TestManyReadersFewFiles(t *testing.T) {
 			req.Header.Set("Accept", "text/event-stream")
 			resp, err := own.RoundTrip(req)
 			if err != nil { // the node may have closed a connection that was idle for a moment
-				answers <- 0
+				responses <- 0
 				return
 			}
 			defer resp.Body.Close()
-			answers <- resp.StatusCode
+			responses <- resp.StatusCode
 			<-left
 		})
 	}
@@ -71,8 +71,8 @@ func TestManyReadersFewFiles(t *testing.T) {
 		}
 	}
 	served := map[int]int{}
-	for range cap(answers) {
-		served[<-answers]++
+	for range cap(responses) {
+		served[<-responses]++
 	}
 	if served[http.StatusOK] < 50 || served[http.StatusOK] > 150 || served[http.StatusOK]+served[http.StatusTooManyRequests] < 250 {
 		t.Errorf("readers by status: %v", served)

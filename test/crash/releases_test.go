@@ -43,7 +43,7 @@ func TestUpgradeFromTheLastRelease(t *testing.T) {
 		upgrade(g, n)
 		appendOne(t, cl, streamed(n), 1, `{"type":"RUN_FINISHED"}`)
 		await.Until(t, "the new version has merged a run during the writes", func() bool {
-			return !strings.Contains(answers(t, n, 200, "GET", "/metrics", ""), "runlog_merged_runs_total 0\n")
+			return !strings.Contains(responds(t, n, 200, "GET", "/metrics", ""), "runlog_merged_runs_total 0\n")
 		})
 		compared := clusterOf(g).ComparedIndex // a node with another state hash stops
 		await.Until(t, "the nodes have compared their states", func() bool { return clusterOf(g).ComparedIndex > compared })

@@ -17,7 +17,7 @@ import (
 var sender = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 
 // send sends one request to a node. Without a response the status is 0. header has pairs of name and value.
-func send(t *testing.T, n *localnode.Node, method, path, body string, header ...string) (status int, answer string) {
+func send(t *testing.T, n *localnode.Node, method, path, body string, header ...string) (status int, response string) {
 	req, err := http.NewRequestWithContext(t.Context(), method, n.URL()+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
@@ -38,16 +38,16 @@ func send(t *testing.T, n *localnode.Node, method, path, body string, header ...
 	return resp.StatusCode, string(b)
 }
 
-// answers sends a request until the node has a leader for it, and checks the status.
-func answers(t *testing.T, n *localnode.Node, want int, method, path, body string) (answer string) {
+// responds sends a request until the node has a leader for it, and checks the status.
+func responds(t *testing.T, n *localnode.Node, want int, method, path, body string) (response string) {
 	t.Helper()
 	var status int
 	await.Until(t, "it answers "+method+" "+path, func() bool {
-		status, answer = send(t, n, method, path, body)
-		return !strings.Contains(answer, `"code":"unavailable"`)
+		status, response = send(t, n, method, path, body)
+		return !strings.Contains(response, `"code":"unavailable"`)
 	})
 	if status != want {
-		t.Fatalf("%s: %s %s: %d %s, want status %d", n.ID, method, path, status, answer, want)
+		t.Fatalf("%s: %s %s: %d %s, want status %d", n.ID, method, path, status, response, want)
 	}
-	return answer
+	return response
 }

@@ -90,14 +90,14 @@ func (s *restarts) append(t *testing.T) error {
 func (s *restarts) write(t *testing.T) {
 	await.NoError(t, "an append succeeds", func() error {
 		err := s.append(t)
-		if err != nil && !unanswered(err) {
+		if err != nil && !noResponse(err) {
 			t.Fatal(err)
 		}
 		return err
 	})
 }
 
-func unanswered(err error) bool {
+func noResponse(err error) bool {
 	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
 }
 
@@ -116,7 +116,7 @@ func (s *restarts) restartAll(t *testing.T) {
 	for _, n := range s.g.Nodes {
 		n.Kill()
 	}
-	if err := s.append(t); !unanswered(err) {
+	if err := s.append(t); !noResponse(err) {
 		t.Fatalf("without any node: %v", err)
 	}
 	s.g.Restart(s.g.Nodes...)

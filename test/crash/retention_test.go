@@ -139,7 +139,7 @@ func TestDeleteLongThread(t *testing.T) {
 // flushes returns how often a node has written its state to the disk.
 func flushes(t *testing.T, n *localnode.Node) (count int) {
 	t.Helper()
-	_, value, _ := strings.Cut(answers(t, n, 200, "GET", "/metrics", ""), "\nrunlog_flush_seconds_count ")
+	_, value, _ := strings.Cut(responds(t, n, 200, "GET", "/metrics", ""), "\nrunlog_flush_seconds_count ")
 	if _, err := fmt.Sscan(value, &count); err != nil {
 		t.Fatalf("%s does not count its flushes: %v", n.ID, err)
 	}

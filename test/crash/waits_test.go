@@ -73,12 +73,12 @@ func TestManyWakeAtOnce(t *testing.T) {
 	}
 	claimAll := func(epoch, notBefore int64) {
 		for got := 0; got < runs && !t.Failed(); {
-			answer := await.Value(t, "a claim gets runs", func() gjson.Result {
+			response := await.Value(t, "a claim gets runs", func() gjson.Result {
 				return gjson.Parse(g.must("POST", "/v1/claims", `{"holder":"h","max":1000,"leaseMs":600000,"waitMs":1000}`))
 			}, func(r gjson.Result) bool { return r.Get("runs.#").Int() > 0 })
-			for _, e := range answer.Get("runs.#.epoch").Array() {
-				if got++; e.Int() != epoch || answer.Get("now").Int() < notBefore {
-					t.Fatalf("a run has the epoch %s at %s, want %d from %d on", e, answer.Get("now"), epoch, notBefore)
+			for _, e := range response.Get("runs.#.epoch").Array() {
+				if got++; e.Int() != epoch || response.Get("now").Int() < notBefore {
+					t.Fatalf("a run has the epoch %s at %s, want %d from %d on", e, response.Get("now"), epoch, notBefore)
 				}
 			}
 		}

@@ -52,12 +52,12 @@ func (c *crashTest) trySlowSteps() error {
 	slowSteps := stepsToSlowDown(c.first.points)
 	errs := make([]error, len(slowSteps))
 	var trials sync.WaitGroup
-	places := make(chan struct{}, c.Concurrency)
+	slots := make(chan struct{}, c.Concurrency)
 	for i, slow := range slowSteps {
-		places <- struct{}{}
+		slots <- struct{}{}
 		trials.Go(func() {
 			errs[i] = c.trySlow(slow)
-			<-places
+			<-slots
 		})
 	}
 	trials.Wait()

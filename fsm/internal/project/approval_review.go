@@ -19,13 +19,13 @@ import (
 // replaced the call. Only the transcript shows this, and Apply cannot compute transcripts. So a node reviews the
 // decision before it proposes the resuming run.
 
-// ReviewAnswers checks that the decisions in the RUN_STARTED of a run still mean what their sender saw. The error is an
+// ReviewDecisions checks that the decisions in the RUN_STARTED of a run still mean what their sender saw. The error is an
 // [*event.InterruptNotPending] if another run has replaced an interrupt or its tool call, and an [*event.InterruptOutdated] if
 // the run would follow another branch. Apply finds all other flaws of a decision.
 //
 // Usually the interrupted run is the newest one, and no event is read. Otherwise the transcript must be computed. admit
 // gets the function that does so, and calls it when the node has capacity.
-func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+func (rd *ProjectionReader) ReviewDecisions(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	for tries := 0; ; tries++ {
@@ -50,7 +50,7 @@ func hasResumed(s *state.State, id event.RunID) bool {
 		return false
 	}
 	defer r.Close()
-	return r.Run.Answers > 0
+	return r.Run.Resumes > 0
 }
 
 func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
@@ -69,7 +69,7 @@ func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadI
 			return err
 		}
 		defer closeAll(all)
-		if err := reviewInterrupts(ctx, questions{rd, all}, run, started.Header.ParentRunID, approvals); err != nil {
+		if err := reviewInterrupts(ctx, raisedInterrupts{rd, all}, run, started.Header.ParentRunID, approvals); err != nil {
 			return err
 		}
 		return rd.reviewOvertakenCalls(ctx, all, approvals)
@@ -109,17 +109,17 @@ func doubtfulApprovals(ctx context.Context, s *state.State, thread event.ThreadI
 	var doubtful []approval
 	decisions := interrupts.DecisionsOf(started.Raw)
 	for _, resume := range started.Header.Dialogue.Decisions {
-		// Of a stored interrupt, Asked is the id of the run that has raised it, and AskedBy is the stream id of that run.
+		// Of a stored interrupt, RaisingRun is the id of the run that has raised it, and RaisedBy is the stream id of that run.
 		switch i, err := t.Interrupt(resume.InterruptID); {
 		case err != nil:
 			return 0, nil, err
 		// The thread has no such interrupt. Apply deals with that.
 		case i == nil:
 		// The decision names one run, but the interrupt with this id now belongs to another one.
-		case !decisions[i.ID].Fits(i.Asked):
+		case !decisions[i.ID].Fits(i.RaisingRun):
 			return t.Review(), nil, replacedBy(i)
 		case decisions[i.ID].Permits && i.Status == event.InterruptPending:
-			a := approval{Interrupt: i, isOvertaken: i.AskedBy != newest}
+			a := approval{Interrupt: i, isOvertaken: i.RaisedBy != newest}
 			if s.Roster.Load().Level >= command.LevelSafeDefaults {
 				a.addDoubts(decisions[i.ID], parent)
 			}
@@ -136,30 +136,30 @@ func (a *approval) addDoubts(decision interrupts.Decision, parent event.RunID) {
 	if denies {
 		return
 	}
-	a.mayBeOffBranch = parent != a.Asked && (parent != "" || a.isOvertaken)
+	a.mayBeOffBranch = parent != a.RaisingRun && (parent != "" || a.isOvertaken)
 	a.isYes = approves
-	a.mayMeanFormer = (approves || a.Call != "") && decision.AskedBy == "" && a.FormerAsker != stored.StreamID{}
+	a.mayMeanFormer = (approves || a.Call != "") && decision.AskedBy == "" && a.FormerlyRaisedBy != stored.StreamID{}
 }
 
 func replacedBy(i *stored.Interrupt) error {
-	return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.Asked}
+	return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.RaisingRun}
 }
 
 // reviewInterrupts checks that the run with this id and parent would act on the interrupts that the approver has seen.
-func reviewInterrupts(ctx context.Context, thread questions, id, parent event.RunID, approvals []approval) error {
+func reviewInterrupts(ctx context.Context, thread raisedInterrupts, id, parent event.RunID, approvals []approval) error {
 	for _, a := range approvals {
-		if a.mayBeOffBranch && !followsAsker(thread.runs, id, parent, a.AskedBy) {
-			return &event.InterruptOutdated{InterruptID: a.ID, AskedBy: a.Asked}
+		if a.mayBeOffBranch && !followsInterruptedRun(thread.runs, id, parent, a.RaisedBy) {
+			return &event.InterruptOutdated{InterruptID: a.ID, AskedBy: a.RaisingRun}
 		}
 		if !a.mayMeanFormer {
 			continue
 		}
 		// An agent or a tool that asks for input, such as a name and then an age, may use one id for all its questions.
-		same := projection.Question.HasCallOf
+		same := projection.Interrupt.HasCallOf
 		if a.isYes {
-			same = projection.Question.Equals
+			same = projection.Interrupt.Equals
 		}
-		if ok, err := thread.askedOnlyThis(ctx, a.Interrupt, same); !ok {
+		if ok, err := thread.raisedOnlyThis(ctx, a.Interrupt, same); !ok {
 			return cmp.Or(err, replacedBy(a.Interrupt))
 		}
 	}
@@ -171,7 +171,7 @@ func (rd *ProjectionReader) reviewOvertakenCalls(ctx context.Context, all []*sta
 	byRun := make(map[stored.StreamID][]string)
 	for _, a := range approvals {
 		if a.isOvertaken {
-			byRun[a.AskedBy] = append(byRun[a.AskedBy], a.ID)
+			byRun[a.RaisedBy] = append(byRun[a.RaisedBy], a.ID)
 		}
 	}
 	// Queued runs stay, because their messages can still become a part of the resuming run's history.
@@ -257,7 +257,7 @@ func continueTranscript(ctx context.Context, transcript projection.Fold, s *stat
 	projection.BeginRun(transcript, s.Run.ID)
 	projection.NumberRun(transcript, uint64(s.Run.Ordinal)+1)
 	err = s.Each(ctx, 0, func(r event.Record) bool {
-		if r.Offset == 0 && s.Run.Answers > 0 {
+		if r.Offset == 0 && s.Run.Resumes > 0 {
 			decisions = interrupts.DecisionsOf(r.Raw)
 		}
 		transcript.Apply(r)

@@ -11,9 +11,9 @@ import (
 // An agent acts on the conversation of its branch. If staff approve the refund of order A, and the approving run follows the job
 // about order B, the agent refunds B. So the run that asked must be on the branch of the run that approves.
 
-// followsAsker reports whether a run with this id and parent has the interrupted run on its branch. It is also true if deleted runs
+// followsInterruptedRun reports whether a run with this id and parent has the interrupted run on its branch. It is also true if deleted runs
 // hide that. runs are those of the thread. The run need not exist yet.
-func followsAsker(runs []*state.RunRead, id, parent event.RunID, asker stored.StreamID) bool {
+func followsInterruptedRun(runs []*state.RunRead, id, parent event.RunID, interrupted stored.StreamID) bool {
 	// Queued runs count, because they get their turns before this one does.
 	turns := inTurnOrder(slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return isSkipped(s.Run) && s.Run.ID != parent }))
 	if !slices.ContainsFunc(turns, func(s *state.RunRead) bool { return s.Run.ID == id }) {
@@ -25,5 +25,5 @@ func followsAsker(runs []*state.RunRead, id, parent event.RunID, asker stored.St
 		}
 		return predecessor(turns, i)
 	})
-	return missing != "" || slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.SID == asker })
+	return missing != "" || slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.SID == interrupted })
 }

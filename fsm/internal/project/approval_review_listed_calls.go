@@ -62,7 +62,7 @@ func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (ev
 	approved := make(approvedCalls)
 	for _, i := range interrupts {
 		if isAboutCall := i.Call != ""; isAboutCall && slices.ContainsFunc(behind, func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }) {
-			approved[i.AskedBy] = append(approved[i.AskedBy], i)
+			approved[i.RaisedBy] = append(approved[i.RaisedBy], i)
 		}
 	}
 	return t.CallsReview(), approved, nil

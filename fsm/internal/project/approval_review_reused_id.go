@@ -14,28 +14,28 @@ import (
 // An agent asks with the interrupt "refund-1" for 10 euros, and later with the same id for 900. An approval without
 // [event.AskedByKey] can come from a tab that still shows 10. So it counts only if the id has always asked the same.
 
-// questions reads what the runs of one thread have asked.
-type questions struct {
+// raisedInterrupts reads what the runs of one thread have asked.
+type raisedInterrupts struct {
 	reader *ProjectionReader
 	runs   []*state.RunRead
 }
 
-// askedOnlyThis reports whether all runs that have raised the id of i have asked the same. That is unknown, and so false, if the last
+// raisedOnlyThis reports whether all runs that have raised the id of i have asked the same. That is unknown, and so false, if the last
 // of the former ones is deleted.
-func (qs questions) askedOnlyThis(ctx context.Context, i *stored.Interrupt, same func(a, b projection.Question) bool) (bool, error) {
+func (qs raisedInterrupts) raisedOnlyThis(ctx context.Context, i *stored.Interrupt, same func(a, b projection.Interrupt) bool) (bool, error) {
 	runs := qs.runs
 	indexOf := func(sid stored.StreamID) int {
 		return slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == sid })
 	}
-	if indexOf(i.AskedBy) < 0 || indexOf(i.FormerAsker) < 0 {
+	if indexOf(i.RaisedBy) < 0 || indexOf(i.FormerlyRaisedBy) < 0 {
 		return false, nil
 	}
-	present, err := qs.of(ctx, runs[indexOf(i.AskedBy)], i.ID)
+	present, err := qs.of(ctx, runs[indexOf(i.RaisedBy)], i.ID)
 	if present == nil || err != nil {
 		return false, err
 	}
 	for _, s := range slices.Backward(runs) {
-		if s.Run.Status != event.StatusWaiting || s.Run.SID == i.AskedBy {
+		if s.Run.Status != event.StatusWaiting || s.Run.SID == i.RaisedBy {
 			continue
 		}
 		former, err := qs.of(ctx, s, i.ID)
@@ -54,10 +54,10 @@ func (qs questions) askedOnlyThis(ctx context.Context, i *stored.Interrupt, same
 }
 
 // of returns what a run has asked with the id of an interrupt, or nil.
-func (qs questions) of(ctx context.Context, asker *state.RunRead, id string) (*projection.Question, error) {
-	var q projection.Question
+func (qs raisedInterrupts) of(ctx context.Context, interrupted *state.RunRead, id string) (*projection.Interrupt, error) {
+	var q projection.Interrupt
 	var callID string
-	err := asker.Each(ctx, asker.Run.Terminal, func(r event.Record) bool {
+	err := interrupted.Each(ctx, interrupted.Run.Terminal, func(r event.Record) bool {
 		q.Interrupt, callID = slices.Clone(interrupts.RaisedInterrupt(r.Raw, id)), interrupts.CallsOfInterrupts(r.Raw)[id]
 		return false
 	})
@@ -68,15 +68,15 @@ func (qs questions) of(ctx context.Context, asker *state.RunRead, id string) (*p
 		return &q, nil
 	}
 	// Usually the run has made the call itself, and its branch need not be read.
-	if q.Call, err = qs.callIn(ctx, []*state.RunRead{asker}, callID); !q.Call.Known && err == nil {
-		branch, _ := branchTo(qs.runs, asker.Run.ID)
+	if q.Call, err = qs.callIn(ctx, []*state.RunRead{interrupted}, callID); !q.Call.Known && err == nil {
+		branch, _ := branchTo(qs.runs, interrupted.Run.ID)
 		q.Call, err = qs.callIn(ctx, branch, callID)
 	}
 	return &q, err
 }
 
 // callIn returns the call that the last of the runs means with an id.
-func (qs questions) callIn(ctx context.Context, runs []*state.RunRead, id string) (projection.Call, error) {
+func (qs raisedInterrupts) callIn(ctx context.Context, runs []*state.RunRead, id string) (projection.Call, error) {
 	transcript, err := qs.reader.foldRuns(ctx, runs, projection.KindTranscript, runs[len(runs)-1].Run.Tail)
 	if err != nil {
 		return projection.Call{}, err

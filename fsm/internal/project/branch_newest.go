@@ -14,7 +14,7 @@ import (
 // runs up to there, so that it does not differ from the thread's transcript. It is also nil if the beginning of the branch is
 // missing. The caller owns the fold.
 func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
-	// The ordinal of a cursor also contains an era. Place leaves only the position in the thread.
+	// The ordinal of a cursor also contains an era. Position leaves only the position in the thread.
 	end.Ordinal = end.Ordinal.Position()
 	for tries := 0; ; tries++ {
 		fold, err := rd.newestBranchOnce(ctx, thread, end)

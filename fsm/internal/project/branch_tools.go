@@ -29,7 +29,7 @@ func (rd *ProjectionReader) correctDenials(ctx context.Context, tools projection
 
 func countResuming(runs []*state.RunRead) (n int) {
 	for _, s := range runs {
-		if s.Run.Answers > 0 {
+		if s.Run.Resumes > 0 {
 			n++
 		}
 	}

@@ -47,11 +47,11 @@ func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRe
 	return log, runs
 }
 
-// earlierRun converts a stored run. The state Lapsed means that the run's last lease has expired, so its host counts as dead.
+// earlierRun converts a stored run. LeaseStateLapsed means that the run's last lease has expired, so its host counts as dead.
 func earlierRun(r *stored.Run) *continuation.Run {
 	d := r.Dispatch.OrZero()
 	return &continuation.Run{
-		ID: r.ID, Status: r.Status, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
+		ID: r.ID, Status: r.Status, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Resumes > 0,
 		First: r.First(), HostsDied: r.Lease == event.LeaseStateLapsed,
 		TimedOut: d.Stop == event.StopTimeout && r.Status == event.StatusFailed, Forced: d.Forced,
 	}

@@ -95,7 +95,7 @@ func mayHaveLeftSteps(r, current *stored.Run, oldestResumed stored.StreamID) boo
 	if r.SID == current.SID {
 		return false
 	}
-	currentResumes := current.Answers > 0
+	currentResumes := current.Resumes > 0
 	return state.ReopensInterrupts(r) || currentResumes && isOlder(oldestResumed, r.SID)
 }
 
@@ -104,7 +104,7 @@ func mayHaveLeftSteps(r, current *stored.Run, oldestResumed stored.StreamID) boo
 func oldestInterruptedRuns(interrupts map[stored.Fingerprint]*stored.Interrupt, current *stored.Run) (oldestOpen, oldestResumed stored.StreamID) {
 	oldestOpen, oldestResumed = current.SID, current.SID
 	for _, i := range interrupts { // in any order
-		raisedBy, resumedBy := i.AskedBy, i.Answered
+		raisedBy, resumedBy := i.RaisedBy, i.ResumedBy
 		// The current run or a later one has raised this interrupt. It may have replaced an older interrupt with the same id,
 		// of which nothing is stored any more. So every run can matter.
 		if !isOlder(raisedBy, current.SID) {

@@ -23,7 +23,7 @@ import (
 //
 // If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
 func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
-	// The ordinal of a cursor also contains an era. Place leaves only the position in the thread.
+	// The ordinal of a cursor also contains an era. Position leaves only the position in the thread.
 	before.Ordinal = before.Ordinal.Position()
 	var cache *transcriptCache
 	var hasArchive bool

@@ -148,9 +148,9 @@ func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
 }
 
 // threads checks the positions of deleted runs in threads, from a key on, and adds verdicts to p.due. It returns the key at which
-// the next step continues. "Place" in the names below means such a position.
+// the next step continues.
 func (p *forgetStep) threads(from []byte) (next []byte, err error) {
-	// Apply checks MaxForgottenPositions positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePlaces].
+	// Apply checks MaxForgottenPositions positions for one verdict, and usually keeps the last of them: see [stored.Meta.DuePositions].
 	const perVerdict = command.MaxForgottenPositions - 1
 	seen, verdictsLeft := 0, p.limit
 	return p.tombstones.EachThread(from, func(thread stored.Fingerprint, head *stored.ThreadHead) (bool, error) {
@@ -162,8 +162,8 @@ func (p *forgetStep) threads(from []byte) (next []byte, err error) {
 		}
 		// due is the number of positions at the thread's beginning that can be forgotten now, and at is when that number can
 		// grow. One verdict covers perVerdict positions, so a thread can need several.
-		due, at, err := p.meta.DuePlaces(head, verdictsLeft*perVerdict, func(n event.Ordinal) (stored.Placed, error) {
-			return p.tombstones.Place(stored.Place{Thread: thread, Ordinal: n})
+		due, at, err := p.meta.DuePositions(head, verdictsLeft*perVerdict, func(n event.Ordinal) (stored.Occupant, error) {
+			return p.tombstones.Occupant(stored.Position{Thread: thread, Ordinal: n})
 		})
 		for p.wake = min(p.wake, at); due > 0 && err == nil; due, verdictsLeft = due-perVerdict, verdictsLeft-1 {
 			p.propose(command.ForgetPositions{Thread: thread})

@@ -39,7 +39,7 @@ func countPending(all map[stored.Fingerprint]*stored.Interrupt, now event.Time) 
 	counts := make(pendingCounts)
 	for _, i := range all {
 		if state.StatusAt(i, now) == event.InterruptPending {
-			counts[i.Asked]++
+			counts[i.RaisingRun]++
 		}
 	}
 	return counts

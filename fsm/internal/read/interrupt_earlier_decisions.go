@@ -37,7 +37,7 @@ func EarlierDecisions(ctx context.Context, s *state.State, thread event.ThreadID
 
 // readEarlierDecisions sets the earlier decisions in v. Those of archived runs reach v later: see [ThreadSnapshot.want].
 func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
-	reopenings, err := reopeningsAfter(ctx, t, i.AskedBy)
+	reopenings, err := reopeningsAfter(ctx, t, i.RaisedBy)
 	if err != nil {
 		return err
 	}
@@ -45,15 +45,15 @@ func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Inte
 	if len(runs) == 0 {
 		return nil
 	}
-	asker, err := t.run(i.AskedBy)
-	if asker == nil || err != nil {
+	interrupted, err := t.run(i.RaisedBy)
+	if interrupted == nil || err != nil {
 		return err
 	}
 	var found []event.Ordinal // of the runs in v.EarlierDecisions
 	for _, r := range runs {
 		err := readDecisionOn(ctx, t, r, i.ID, func(d interrupts.Decision) {
-			// A run that was created before the asker's end can have decided on a former interrupt with the same id.
-			if isForFormer := i.FormerAsker != (stored.StreamID{}) && r.StartedAt < asker.EndedAt; isForFormer || !d.Fits(i.Asked) {
+			// A run that was created before the interrupted run's end can have decided on a former interrupt with the same id.
+			if isForFormer := i.FormerlyRaisedBy != (stored.StreamID{}) && r.StartedAt < interrupted.EndedAt; isForFormer || !d.Fits(i.RaisingRun) {
 				return
 			}
 			at, _ := slices.BinarySearch(found, r.Ordinal)
@@ -69,11 +69,11 @@ func readEarlierDecisions(ctx context.Context, t *ThreadSnapshot, i *stored.Inte
 // runsSince returns those of some sorted runs that came after the interrupt, and before the run with its present decision.
 func runsSince(runs []*stored.Run, i *stored.Interrupt) []*stored.Run {
 	compare := func(r *stored.Run, sid stored.StreamID) int { return slices.Compare(r.SID[:], sid[:]) }
-	first, _ := slices.BinarySearchFunc(runs, i.AskedBy, compare)
-	if runs = runs[first:]; i.Answered == (stored.StreamID{}) {
+	first, _ := slices.BinarySearchFunc(runs, i.RaisedBy, compare)
+	if runs = runs[first:]; i.ResumedBy == (stored.StreamID{}) {
 		return runs
 	}
-	end, _ := slices.BinarySearchFunc(runs, i.Answered, compare)
+	end, _ := slices.BinarySearchFunc(runs, i.ResumedBy, compare)
 	return runs[:end]
 }
 
@@ -110,10 +110,10 @@ func readDecisionOn(ctx context.Context, t *ThreadSnapshot, r *stored.Run, id st
 	})
 }
 
-// reopeningsAfter returns the reopenings of a thread's runs, at least from the run asker on. It reads only the heads that the cache
+// reopeningsAfter returns the reopenings of a thread's runs, at least from the interrupted run on. It reads only the heads that the cache
 // does not cover. An open interrupt is usually in one of the newest runs, so its cost does not grow with the thread.
-func reopeningsAfter(ctx context.Context, t *ThreadSnapshot, asker stored.StreamID) (*state.Reopenings, error) {
-	if t.reopened != nil && reachesBack(t, t.reopened, asker) {
+func reopeningsAfter(ctx context.Context, t *ThreadSnapshot, interrupted stored.StreamID) (*state.Reopenings, error) {
+	if t.reopened != nil && reachesBack(t, t.reopened, interrupted) {
 		return t.reopened, nil
 	}
 	// Another reader can have seen a later moment, at which runs have ended that this snapshot has as open.
@@ -131,7 +131,7 @@ func reopeningsAfter(ctx context.Context, t *ThreadSnapshot, asker stored.Stream
 	}
 	known, err := extendReopenings(ctx, t, known, ended)
 	if err == nil {
-		known, err = extendReopeningsBack(ctx, t, known, asker)
+		known, err = extendReopeningsBack(ctx, t, known, interrupted)
 	}
 	if err != nil {
 		return nil, err
@@ -159,10 +159,10 @@ func extendReopenings(ctx context.Context, t *ThreadSnapshot, known state.Reopen
 	return known, ctx.Err()
 }
 
-// extendReopeningsBack adds earlier positions, until the range has the run asker.
-func extendReopeningsBack(ctx context.Context, t *ThreadSnapshot, known state.Reopenings, asker stored.StreamID) (state.Reopenings, error) {
+// extendReopeningsBack adds earlier positions, until the range has the interrupted run.
+func extendReopeningsBack(ctx context.Context, t *ThreadSnapshot, known state.Reopenings, interrupted stored.StreamID) (state.Reopenings, error) {
 	var earlier []*stored.Run
-	for !reachesBack(t, &known, asker) && ctx.Err() == nil {
+	for !reachesBack(t, &known, interrupted) && ctx.Err() == nil {
 		known.First--
 		r, err := t.at(known.First)
 		if err != nil {
@@ -182,7 +182,7 @@ func extendReopeningsBack(ctx context.Context, t *ThreadSnapshot, known state.Re
 	return known, ctx.Err()
 }
 
-// reachesBack reports whether no run after asker comes before the range of some reopenings.
-func reachesBack(t *ThreadSnapshot, known *state.Reopenings, asker stored.StreamID) bool {
-	return known.First <= t.head.First || known.Oldest != (stored.StreamID{}) && !comesBefore(asker, known.Oldest, true)
+// reachesBack reports whether no run after the interrupted one comes before the range of some reopenings.
+func reachesBack(t *ThreadSnapshot, known *state.Reopenings, interrupted stored.StreamID) bool {
+	return known.First <= t.head.First || known.Oldest != (stored.StreamID{}) && !comesBefore(interrupted, known.Oldest, true)
 }

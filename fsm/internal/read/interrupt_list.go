@@ -14,8 +14,8 @@ import (
 )
 
 // The list of interrupts across threads, such as all approvals that are pending for the agent "support". The stored interrupts give
-// the candidates, and the events of the runs give their content. Of a stored interrupt, Asked is the id of the run that has raised
-// it, and AskedBy the stream id of that run. Index is its position among that run's interrupts.
+// the candidates, and the events of the runs give their content. Of a stored interrupt, RaisingRun is the id of the run that has raised
+// it, and RaisedBy the stream id of that run. Index is its position among that run's interrupts.
 
 // Interrupts returns a page of the interrupts of those threads that visible accepts. It does not set their ToolCall. The page
 // is full at the limit, or after [reads.MaxInterruptPageBytes]. It has one further interrupt if more follow. cursors has the cursor
@@ -35,8 +35,8 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 	size := 0
 	for n, i := range candidates {
 		// The candidates are sorted by their runs, so each run is read only once.
-		if n == 0 || candidates[n-1].AskedBy != i.AskedBy {
-			interrupted, err = headUnlessDeleted(rd.state, i.Asked)
+		if n == 0 || candidates[n-1].RaisedBy != i.RaisedBy {
+			interrupted, err = headUnlessDeleted(rd.state, i.RaisingRun)
 		}
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			break
@@ -109,7 +109,7 @@ func listedInterrupt(ctx context.Context, s *state.State, interrupted *stored.Ru
 	return v, nil
 }
 
-func interruptCursor(i *stored.Interrupt) string { return fmt.Sprintf("%s.%d", i.AskedBy, i.Index) }
+func interruptCursor(i *stored.Interrupt) string { return fmt.Sprintf("%s.%d", i.RaisedBy, i.Index) }
 
 // parseInterruptCursor returns an interrupt that has only the fields by which the list is sorted, or nil for the first page.
 func parseInterruptCursor(cursor string) (*stored.Interrupt, error) {
@@ -122,5 +122,5 @@ func parseInterruptCursor(cursor string) (*stored.Interrupt, error) {
 	if sidErr != nil || err != nil {
 		return nil, reads.ErrBadCursor
 	}
-	return &stored.Interrupt{AskedBy: sid, Index: index}, nil
+	return &stored.Interrupt{RaisedBy: sid, Index: index}, nil
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Asker returns the run that has raised an interrupt in a thread, or nil if there is none. It reads no events.
-func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interruptID string) (run *event.Run, err error) {
+// InterruptedRun returns the run that has raised an interrupt in a thread, or nil if there is none. It reads no events.
+func (rd *ThreadReader) InterruptedRun(_ context.Context, thread event.ThreadID, interruptID string) (run *event.Run, err error) {
 	s := rd.state
 	err = s.Lookup(func() error {
 		head, err := s.FindThread(thread)
@@ -19,7 +19,7 @@ func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interrup
 		if interrupt == nil || err != nil {
 			return err
 		}
-		r, err := s.RunOf(interrupt.AskedBy)
+		r, err := s.RunOf(interrupt.RaisedBy)
 		if err == nil {
 			run = r.View()
 		}

@@ -22,11 +22,11 @@ import (
 // viewInterrupt fills v with an interrupt and its decision, which it reads from their events. If an event is only in the
 // archive, its values reach v later: see [ThreadSnapshot.want].
 //
-// In i, Asked is the id of the interrupted run, AskedBy is its internal id ([stored.StreamID]), which is never reused, and
-// AskedAt is the offset of the event with the interrupt. Answerer, Answered and AnswerAt are the same for the run that has
+// In i, RaisingRun is the id of the interrupted run, RaisedBy is its internal id ([stored.StreamID]), which is never reused, and
+// RaisedAt is the offset of the event with the interrupt. ResumingRun, ResumedBy and ResumedAt are the same for the run that has
 // resumed it.
 func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
-	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
+	*v = event.Interrupt{InterruptID: i.ID, RunID: i.RaisingRun, Status: i.Status}
 	if err := readInterruptText(ctx, t, i, v); err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (t *ThreadSnapshot) viewInterrupt(ctx context.Context, i *stored.Interrupt,
 		return err
 	}
 	setResponse(v, nil)
-	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
+	if v.ByRunID = i.ResumingRun; i.ResumedBy == (stored.StreamID{}) {
 		return nil // no run has a decision, because the cluster itself has cancelled the interrupt
 	}
 	return readDecision(ctx, t, i, v)
@@ -48,12 +48,12 @@ func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interru
 		}
 	}
 	// Losses changes when a run of the thread is deleted. So the cache does not serve the text of a deleted run.
-	key := state.InterruptTextKey{Run: i.AskedBy, Offset: i.AskedAt, ID: i.ID, Losses: t.head.Losses()}
+	key := state.InterruptTextKey{Run: i.RaisedBy, Offset: i.RaisedAt, ID: i.ID, Losses: t.head.Losses()}
 	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
 		show(cached.Raw)
 		return memory.Keep(ctx, len(cached.Raw)) // the text counts toward the request's memory budget
 	}
-	return t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
+	return t.want(ctx, i.RaisedBy, i.RaisedAt, func(raw []byte) {
 		texts := make(map[string]state.InterruptText)
 		for id, interrupt := range elementsByID(raw, "outcome.interrupts", "id") { // in any order
 			texts[id] = state.InterruptText{Raw: []byte(interrupt.Raw)}
@@ -64,22 +64,22 @@ func readInterruptText(ctx context.Context, t *ThreadSnapshot, i *stored.Interru
 }
 
 func readDecision(ctx context.Context, t *ThreadSnapshot, i *stored.Interrupt, v *event.Interrupt) error {
-	key := state.InterruptTextKey{Run: i.Answered, Offset: i.AnswerAt, ID: i.ID, Losses: t.head.Losses()}
+	key := state.InterruptTextKey{Run: i.ResumedBy, Offset: i.ResumedAt, ID: i.ID, Losses: t.head.Losses()}
 	if cached, ok := t.cache.InterruptTexts.Get(key); ok {
 		v.AnsweredBy = cached.By
 		setResponse(v, cached.Raw)
 		return memory.Keep(ctx, len(cached.Raw))
 	}
-	switch resuming, err := t.runByID(i.Answerer); {
+	switch resuming, err := t.runByID(i.ResumingRun); {
 	// The decision was deleted with its run. In the third case, the run's id was forgotten, and a new run has it now.
-	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && resuming.SID != i.Answered:
+	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && resuming.SID != i.ResumedBy:
 		return nil
 	case err == nil:
 		v.AnsweredBy = resuming.Author()
 	default:
 		return err
 	}
-	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) {
+	return t.want(ctx, i.ResumedBy, i.ResumedAt, func(raw []byte) {
 		texts := make(map[string]state.InterruptText)
 		for id, decision := range elementsByID(raw, "input.resume", "interruptId") { // in any order
 			text := state.InterruptText{By: v.AnsweredBy}

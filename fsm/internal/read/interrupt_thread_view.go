@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// The interrupts in the view of one thread. Of a stored interrupt, Asked is the id of the run that has raised it, AskedBy the stream
-// id of that run, and Answered the stream id of the run that has resumed it. Stream ids grow in order of creation.
+// The interrupts in the view of one thread. Of a stored interrupt, RaisingRun is the id of the run that has raised it, RaisedBy the stream
+// id of that run, and ResumedBy the stream id of the run that has resumed it. Stream ids grow in order of creation.
 
 // viewInterrupts adds interrupts to the view of a thread, in the order in which they were raised. chain has the stream ids of
 // the runs whose interrupts are wanted. If it is nil, all are added.
@@ -19,12 +19,12 @@ import (
 func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *reads.ThreadView) error {
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
-		if chain == nil || chain[i.AskedBy] {
+		if chain == nil || chain[i.RaisedBy] {
 			list = append(list, i)
 		}
 	}
 	slices.SortFunc(list, func(a, b *stored.Interrupt) int {
-		return cmp.Or(slices.Compare(a.AskedBy[:], b.AskedBy[:]), cmp.Compare(a.Index, b.Index))
+		return cmp.Or(slices.Compare(a.RaisedBy[:], b.RaisedBy[:]), cmp.Compare(a.Index, b.Index))
 	})
 	v.Interrupts, v.NamedAt = make([]event.Interrupt, len(list)), namedAt(list, t.open)
 	for n, i := range list {
@@ -44,7 +44,7 @@ func (t *ThreadSnapshot) viewInterrupts(ctx context.Context, all map[stored.Fing
 // because its tool may have run. A retry of the failed run can repeat the decision. So with i.Stays, any open retry counts, too.
 func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
 	return i.Status == event.InterruptResolved &&
-		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
+		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.ResumedBy || o.Retry && i.Stays })
 }
 
 // namedAt returns [reads.ThreadView.NamedAt]. A reader looks up the tool call of an interrupt in the thread's current transcript. But
@@ -55,21 +55,21 @@ func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.
 	for _, i := range list {
 		switch {
 		case isHiddenByNewerCall(i):
-			at[i.ID] = i.Asked
+			at[i.ID] = i.RaisingRun
 		case isBeyondTranscript(i, open):
-			at[i.ID] = list[len(list)-1].Asked
+			at[i.ID] = list[len(list)-1].RaisingRun
 		}
 	}
 	return at
 }
 
-// isHiddenByNewerCall reports whether i is about a tool call, and a newer run (FormerAsker) had raised an interrupt with the same id
+// isHiddenByNewerCall reports whether i is about a tool call, and a newer run (FormerlyRaisedBy) had raised an interrupt with the same id
 // before. A transcript keeps only the last call for an id, which is that of the newer run.
 func isHiddenByNewerCall(i *stored.Interrupt) bool {
-	return i.Call != "" && slices.Compare(i.AskedBy[:], i.FormerAsker[:]) < 0
+	return i.Call != "" && slices.Compare(i.RaisedBy[:], i.FormerlyRaisedBy[:]) < 0
 }
 
 // isBeyondTranscript reports whether the interrupted run is newer than the first open run, in which the current transcript ends.
 func isBeyondTranscript(i *stored.Interrupt, open []*stored.OpenRun) bool {
-	return len(open) > 0 && slices.Compare(open[0].SID[:], i.AskedBy[:]) < 0
+	return len(open) > 0 && slices.Compare(open[0].SID[:], i.RaisedBy[:]) < 0
 }

@@ -122,7 +122,7 @@ func (rd *LeaseReader) holderRuns(holder event.HolderID, find func(*stored.OpenR
 		if err != nil {
 			return runs, rd.state.StopIfDamaged(fmt.Errorf("run %s: %w", o.ID, err))
 		}
-		// The lease can have changed since the list was made. Placed is true for a lease that is held or expired, but not released.
+		// The lease can have changed since the list was made. HasSlot is true for a lease that is held or expired, but not released.
 		if v.Holder == holder && v.State.HasSlot() {
 			runs = append(runs, v)
 		}

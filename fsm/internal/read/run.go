@@ -144,7 +144,7 @@ type recordIterator func(ctx context.Context, from event.Offset, f func(event.Re
 func viewOf(s *state.State, r *stored.Run) *event.Run {
 	v, agents := r.View(), s.Agents.Load()
 	// The lock is taken only for a run that may be waiting for a concurrency slot: one of its own limit, or one of its agent.
-	if state.ShowPause(s, v); stored.MayBeLimited(v) || stored.MayLackAPlace(v, agents) {
+	if state.ShowPause(s, v); stored.MayBeLimited(v) || stored.MayLackASlot(v, agents) {
 		s.Mu.RLock()
 		defer s.Mu.RUnlock()
 		s.OpenRuns.ShowLimit(v)

@@ -73,7 +73,7 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 	var ahead ThreadPrefetch
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
 		at := page.Next
-		// Each round handles one position of the thread. The ordinal of a cursor also contains an era, which Place removes.
+		// Each round handles one position of the thread. The ordinal of a cursor also contains an era, which Position removes.
 		s, deleted, readErr := rd.state.ReadPosition(id, at.Ordinal.Position())
 		switch {
 		case readErr != nil:

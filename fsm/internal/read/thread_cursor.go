@@ -13,7 +13,7 @@ import (
 
 // A run's ordinal is its position in its thread. After a restore, a new run can get the ordinal of a run that the restore has
 // lost. So the ordinal in a cursor also contains the number of the era, which changes with each restore. Ordinal.Era returns
-// that number, and Ordinal.Place the bare position. This file makes and checks such cursors.
+// that number, and Ordinal.Position the bare position. This file makes and checks such cursors.
 
 // ordinalOf returns the ordinal for cursors that point into r: its position, with the era in which it was created. r.SID.Index()
 // is the index of the Raft entry that created r. See [event.Era].

@@ -42,7 +42,7 @@ func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, af
 	// at is the cursor that is read next. page.Next is the cursor for the caller, and can stay behind at.
 	//
 	// A cursor has an ordinal, which names a run, and an offset in that run. The low bits of the ordinal are the run's position
-	// in the thread, which Place returns. The high bits are an era, which changes with each restore from a backup. ordinalOf adds
+	// in the thread, which Position returns. The high bits are an era, which changes with each restore from a backup. ordinalOf adds
 	// them.
 	at := after
 	var prefetcher ThreadPrefetch

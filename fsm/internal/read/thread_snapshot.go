@@ -16,8 +16,8 @@ import (
 // copies of the thread's changes that are only in memory (in the overlays), and a view of Badger that was opened under the same
 // lock. Each lookup tries the copies first. The caller closes the snapshot.
 //
-// The runs of a thread are numbered in order of creation. This number is a run's position, or ordinal. The stored types call it
-// a "place". A head is the stored state of a thread or of a run. Keys contain fp, the hash of the thread's id.
+// The runs of a thread are numbered in order of creation. This number is a run's position, or ordinal.
+// A head is the stored state of a thread or of a run. Keys contain fp, the hash of the thread's id.
 type ThreadSnapshot struct {
 	state      *state.State // the current state, which can be newer
 	cache      *state.Cache // of the view's store
@@ -26,7 +26,7 @@ type ThreadSnapshot struct {
 	head       stored.ThreadHead
 	runs       map[stored.StreamID]*stored.Run        // copies; nil if deleted
 	chunks     map[stored.StreamID]state.MemoryChunks // the records of those runs that are in memory
-	positions  map[event.Ordinal]stored.Placed
+	positions  map[event.Ordinal]stored.Occupant
 	interrupts map[stored.Fingerprint]*stored.Interrupt
 	isProven   bool              // see [ThreadSnapshot.proveInterrupts]
 	reopened   *state.Reopenings // see [reopeningsAfter]
@@ -42,7 +42,7 @@ type ThreadSnapshot struct {
 // NewThreadSnapshot opens a thread as it is now. The caller must not hold the state's lock.
 func NewThreadSnapshot(s *state.State, id event.ThreadID) (*ThreadSnapshot, error) {
 	t := &ThreadSnapshot{state: s, id: id, fp: stored.FingerprintOf(id), runs: make(map[stored.StreamID]*stored.Run), chunks: make(map[stored.StreamID]state.MemoryChunks),
-		positions: make(map[event.Ordinal]stored.Placed), interrupts: make(map[stored.Fingerprint]*stored.Interrupt)}
+		positions: make(map[event.Ordinal]stored.Occupant), interrupts: make(map[stored.Fingerprint]*stored.Interrupt)}
 	// Lookup holds the state's shared lock. It calls the function again if FindThread needs data from the disk.
 	err := s.Lookup(func() (err error) {
 		if t.head, err = s.FindThread(id); err != nil {
@@ -84,7 +84,7 @@ func (t *ThreadSnapshot) applyOverlay(o *stored.Overlay) {
 			t.runs[s] = &copied
 		}
 	}
-	for at, p := range o.Places {
+	for at, p := range o.Positions {
 		if at.Thread == t.fp {
 			t.positions[at.Ordinal] = p
 		}
@@ -103,7 +103,7 @@ func (t *ThreadSnapshot) at(n event.Ordinal) (*stored.Run, error) {
 	p, ok := t.positions[n]
 	if !ok {
 		var err error
-		if p, err = stored.GetPlace(t.Txn, stored.Place{Thread: t.fp, Ordinal: n}); err != nil {
+		if p, err = stored.GetOccupant(t.Txn, stored.Position{Thread: t.fp, Ordinal: n}); err != nil {
 			return nil, err
 		}
 	}

@@ -61,9 +61,9 @@ func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first even
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
 			return nil
 		}
-		// The candidate is not the first run in two cases. It has resumed an interrupt itself (Answers > 0), so the work began
+		// The candidate is not the first run in two cases. It has resumed an interrupt itself (Resumes > 0), so the work began
 		// earlier. Or it was created after r (SID.Order grows with each run), so it only reuses the id of a forgotten run.
-		if err == nil && candidate.Answers == 0 && candidate.SID.Order() <= r.SID.Order() {
+		if err == nil && candidate.Resumes == 0 && candidate.SID.Order() <= r.SID.Order() {
 			first = candidate.ID
 		}
 		return err

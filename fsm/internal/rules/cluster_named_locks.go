@@ -39,8 +39,8 @@ func releaseLock(tx *transaction, c *command.ReleaseLock) command.Result {
 	return command.Result{}
 }
 
-// lapseLock frees a lock whose holder did not renew it in time.
-func lapseLock(tx *transaction, c *command.ExpireLock) command.Result {
+// expireLock frees a lock whose holder did not renew it in time.
+func expireLock(tx *transaction, c *command.ExpireLock) command.Result {
 	if l := tx.state.Locks[c.Name]; l == nil || l.Epoch != c.Epoch {
 		return refuse(event.ErrStaleVerdict)
 	}

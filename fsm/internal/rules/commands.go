@@ -46,13 +46,13 @@ func applyCommand(tx *transaction, position int, c command.Command) (command.Res
 	case command.ReleaseLease:
 		return releaseLease(tx, &c)
 	case command.ExpireLease:
-		return lapseLease(tx, &c)
+		return expireLease(tx, &c)
 	case command.ExpireRun:
 		return expireRun(tx, &c)
 	case command.CancelRun:
 		return cancelRun(tx, &c)
 	case command.CancelWithInterrupts:
-		return cancelWithQuestions(tx, &c)
+		return cancelWithInterrupts(tx, &c)
 	case command.EnforceCancel:
 		return enforceCancel(tx, &c)
 	case command.TimeOut:
@@ -72,7 +72,7 @@ func applyCommand(tx *transaction, position int, c command.Command) (command.Res
 	case command.FailGivenBack:
 		return failGivenBack(tx, &c)
 	case command.SetSlot:
-		return setPlace(tx, &c)
+		return setSlot(tx, &c)
 	case command.SetAgent:
 		return setAgent(tx, &c)
 	case command.PauseAgents:
@@ -90,7 +90,7 @@ func applyCommand(tx *transaction, position int, c command.Command) (command.Res
 	case command.ReleaseLock:
 		return releaseLock(tx, &c), nil
 	case command.ExpireLock:
-		return lapseLock(tx, &c), nil
+		return expireLock(tx, &c), nil
 
 	case *command.CreateStream:
 		return createStream(tx, position, c)
@@ -116,7 +116,7 @@ func applyCommand(tx *transaction, position int, c command.Command) (command.Res
 	case *command.AckWake:
 		return ackWake(tx, c)
 	case command.ExpireWake:
-		return lapseWake(tx, &c)
+		return expireWake(tx, &c)
 	case command.NoteWebhook:
 		return recordWebhookStatus(tx, &c), nil
 
@@ -136,7 +136,7 @@ func applyCommand(tx *transaction, position int, c command.Command) (command.Res
 	case command.ForgetRun:
 		return forgetRun(tx, c.Run)
 	case command.ForgetPositions:
-		return forgetPlaces(tx, c.Thread)
+		return forgetPositions(tx, c.Thread)
 
 	case command.SetArchive:
 		return setArchive(tx, &c), nil

@@ -42,12 +42,12 @@ func continueCallAfterReplace(tx *transaction, r *stored.Run, replaced *stored.I
 	if tx.level < command.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !childrun.IsCallThread(r.Thread) {
 		return nil
 	}
-	interrupted, err := tx.state.RunOf(replaced.AskedBy) // the run that has raised the replaced interrupt
+	interrupted, err := tx.state.RunOf(replaced.RaisedBy) // the run that has raised the replaced interrupt
 	if err != nil {
 		return err
 	}
-	isOlderChild := interrupted.Asks() && interrupted.Ordinal <= r.Ordinal // Asks: it is a child with a pending interrupt
-	if !isOlderChild || interrupted.Agent() != r.Agent() {                 // another agent must not decide the call's result
+	isOlderChild := interrupted.Interrupted() && interrupted.Ordinal <= r.Ordinal // Interrupted: it is a child with a pending interrupt
+	if !isOlderChild || interrupted.Agent() != r.Agent() {                        // another agent must not decide the call's result
 		return nil
 	}
 	// r ends now with its interrupt. It takes the child's agent, limit, job options and caller, so that the run that resumes r

@@ -48,7 +48,7 @@ func claimNewRuns(tx *transaction, c *command.ClaimNewRuns) (command.Result, err
 // claimRun returns the run with its lease, or nil if the claim does not get it.
 func claimRun(tx *transaction, r *stored.Run, c *command.ClaimRuns, p command.Pick) (*stored.Run, error) {
 	// A host can send its claim again, because the response was lost. If the first attempt has got the run, the lease has the
-	// claim's holder and idempotency key, and is held or expired (Placed). The repeated claim then gets the same epoch.
+	// claim's holder and idempotency key, and is held or expired (HasSlot). The repeated claim then gets the same epoch.
 	isRepeat := !r.Ended() && r.Lease.HasSlot() && r.Holder == c.Holder && r.LeaseKey() == c.Key
 	if !isRepeat && !isClaimable(tx, r, c, p) {
 		return nil, nil

@@ -30,8 +30,8 @@ func planRun(tx *transaction, r *stored.Run, c *command.CreateRun, events []even
 		if err != nil {
 			return err
 		}
-		// When the run gets its turn, the interrupts of runs that are newer than NewestAsker are cancelled.
-		d.Turn, d.NewestAsker = command.TurnQueued, newest
+		// When the run gets its turn, the interrupts of runs that are newer than NewestInterrupted are cancelled.
+		d.Turn, d.NewestInterrupted = command.TurnQueued, newest
 	} else {
 		// The run has its turn at once. It waits only for its start time, if that has not come yet.
 		d.Await = d.AwaitStart(tx.now)
@@ -40,7 +40,7 @@ func planRun(tx *transaction, r *stored.Run, c *command.CreateRun, events []even
 	return nil
 }
 
-// inheritDispatch lets a run that resumes an interrupt inherit from the interrupted run. refs.Answers are its decisions.
+// inheritDispatch lets a run that resumes an interrupt inherit from the interrupted run. refs.Decisions are its decisions.
 func inheritDispatch(tx *transaction, d *command.Dispatch, thread event.ThreadID, refs *event.Dialogue) error {
 	if refs == nil || len(refs.Decisions) == 0 {
 		return nil
@@ -50,7 +50,7 @@ func inheritDispatch(tx *transaction, d *command.Dispatch, thread event.ThreadID
 	if interrupt == nil || err != nil {
 		return err
 	}
-	interrupted, err := tx.state.RunOf(interrupt.AskedBy)
+	interrupted, err := tx.state.RunOf(interrupt.RaisedBy)
 	if err == nil {
 		inheritFrom(d, interrupted.Dispatch.OrZero())
 	}

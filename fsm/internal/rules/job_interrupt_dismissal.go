@@ -10,7 +10,7 @@ import (
 
 // A user sends a message while run A works, so the message's run B is queued. Then A ends with an interrupt. The user has moved on
 // without seeing it, so B cancels ("dismisses") that interrupt when it gets its turn. An interrupt that was pending before B was
-// created stays, because the user could see it. So does one of another independent job. AskedBy is the run that has raised an interrupt.
+// created stays, because the user could see it. So does one of another independent job. RaisedBy is the run that has raised an interrupt.
 
 // newestInterruptedRun returns what a new queued run stores for [dismissInterrupts]: the newest run with a pending interrupt that
 // started, its first event, does not resume. It is zero if there is none.
@@ -20,8 +20,8 @@ func newestInterruptedRun(tx *transaction, thread event.ThreadID, started *event
 		return newest, err
 	}
 	for _, i := range pending {
-		if createdBefore(newest, i.AskedBy) && !resumes(started, i.ID) {
-			newest = i.AskedBy
+		if createdBefore(newest, i.RaisedBy) && !resumes(started, i.ID) {
+			newest = i.RaisedBy
 		}
 	}
 	return newest, nil
@@ -51,17 +51,17 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *command.Dispatch) erro
 		return err
 	}
 	// Await.Retry says that r already had its turn, but then had to wait for a retry of the failed run before it.
-	newestSeen := r.Dispatch.NewestAsker // from newestInterruptedRun
-	if r.Dispatch.Await.Retry {          // this is r's second turn, and the first has dismissed the older interrupts
+	newestSeen := r.Dispatch.NewestInterrupted // from newestInterruptedRun
+	if r.Dispatch.Await.Retry {                // this is r's second turn, and the first has dismissed the older interrupts
 		newestSeen = r.SID
 	}
 	for _, id := range stored.SortedKeys(pending) {
 		i := *pending[id]
-		interrupted, err := tx.state.RunOf(i.AskedBy)
+		interrupted, err := tx.state.RunOf(i.RaisedBy)
 		if err != nil {
 			return err
 		}
-		isNewToUser := createdBefore(newestSeen, i.AskedBy) || interrupted.EndedAt > r.StartedAt
+		isNewToUser := createdBefore(newestSeen, i.RaisedBy) || interrupted.EndedAt > r.StartedAt
 		if !isNewToUser {
 			continue
 		}
@@ -72,7 +72,7 @@ func dismissInterrupts(tx *transaction, r *stored.Run, d *command.Dispatch) erro
 		if ofOtherJob {
 			continue
 		}
-		i.Status, i.Answerer = event.InterruptCancelled, r.ID
+		i.Status, i.ResumingRun = event.InterruptCancelled, r.ID
 		setInterrupt(tx, t, r.Thread, all, i)
 		if from := interrupted.Dispatch.OrZero(); from.Caller != "" {
 			inheritFrom(d, from)

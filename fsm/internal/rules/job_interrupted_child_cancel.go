@@ -10,24 +10,24 @@ import (
 
 // A child run that ends with an interrupt keeps its caller waiting. A cancel of the caller, or the expiry of the interrupt, must
 // still reach that ended child. So the child is marked in its dispatch, its state in the scheduler. This file sets and clears the mark.
-// "call" is the thread of a child, and AskedBy the run that has raised an interrupt.
+// "call" is the thread of a child, and RaisedBy the run that has raised an interrupt.
 
 // markInterrupted brings the children in a call's thread in line with the thread's interrupts. For each child, it records
-// whether it has a pending interrupt ([command.Ending.Asks]), and when the first of them expires ([command.Ending.ExpiresAt]).
+// whether it has a pending interrupt ([command.Ending.Interrupted]), and when the first of them expires ([command.Ending.ExpiresAt]).
 func markInterrupted(tx *transaction, call event.ThreadID) error {
 	pending, err := pendingInterrupts(tx, call)
 	if err != nil {
 		return err
 	}
 	// Begin with the children that were marked until now, because they can have lost their interrupts.
-	interruptedRuns := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
+	interruptedRuns := slices.Clone(tx.state.OpenRuns.Calls.InterruptedRuns(call))
 	expiries := make(map[stored.StreamID]event.Time)
 	for _, id := range stored.SortedKeys(pending) {
 		i := pending[id]
-		interruptedRuns = append(interruptedRuns, i.AskedBy)
+		interruptedRuns = append(interruptedRuns, i.RaisedBy)
 		// Keep the earliest expiry of each run. 0 means never, and also gets an entry, because the entry marks the run as interrupted.
-		if first, at := expiries[i.AskedBy], expiryOf(tx, i); first == 0 || at != 0 && at < first {
-			expiries[i.AskedBy] = at
+		if first, at := expiries[i.RaisedBy], expiryOf(tx, i); first == 0 || at != 0 && at < first {
+			expiries[i.RaisedBy] = at
 		}
 	}
 	for _, sid := range interruptedRuns {
@@ -41,8 +41,8 @@ func markInterrupted(tx *transaction, call event.ThreadID) error {
 		if d.Caller == "" || d.Stop == event.StopExpiry {
 			continue
 		}
-		if d.Asks != isInterrupted || d.ExpiresAt != expiresAt {
-			changeChild(tx, r, func(d *command.Dispatch) { d.Asks, d.ExpiresAt = isInterrupted, expiresAt })
+		if d.Interrupted != isInterrupted || d.ExpiresAt != expiresAt {
+			changeChild(tx, r, func(d *command.Dispatch) { d.Interrupted, d.ExpiresAt = isInterrupted, expiresAt })
 		}
 	}
 	return nil
@@ -70,14 +70,14 @@ func closeInterrupts(tx *transaction, r *stored.Run, why event.Stop) error {
 	for _, id := range stored.SortedKeys(all) {
 		i := *all[id]
 		expired := why == event.StopExpiry && i.Terms.Expired(tx.clock().TimeOfDay())
-		if i.AskedBy == r.SID && i.Status == event.InterruptPending && !expired {
+		if i.RaisedBy == r.SID && i.Status == event.InterruptPending && !expired {
 			i.Status = event.InterruptCancelled
 			setInterrupt(tx, t, r.Thread, all, i)
 		}
 	}
 	r = writableRun(tx, r)
 	r.UpdatedAt = tx.now
-	changeChild(tx, r, func(d *command.Dispatch) { d.Stop, d.Asks, d.ExpiresAt = why, false, 0 })
+	changeChild(tx, r, func(d *command.Dispatch) { d.Stop, d.Interrupted, d.ExpiresAt = why, false, 0 })
 	return wakeCallers(tx, r)
 }
 
@@ -87,8 +87,8 @@ func changeChild(tx *transaction, r *stored.Run, change func(*command.Dispatch))
 	r.ChangeDispatch(change)
 	if r.Ended() {
 		// An ended child is tracked in memory only while it has a pending interrupt. 32 estimates the bytes for the next flush.
-		tx.changes.Mark(r.SID, stored.ChangeAsks, 32)
-		tx.state.OpenRuns.ChangeAsker(r)
+		tx.changes.Mark(r.SID, stored.ChangeInterrupted, 32)
+		tx.state.OpenRuns.ChangeInterrupted(r)
 	} else {
 		// Tell the leader's loop that expires leases about the change.
 		tx.reportLease(r, withoutRenewal)
@@ -104,7 +104,7 @@ func markOlderInterrupted(tx *transaction) error {
 	record := func(key stored.InterruptKey, i *stored.Interrupt) {
 		delete(raisedBy, key)
 		if i != nil && i.Status == event.InterruptPending {
-			raisedBy[key] = i.AskedBy
+			raisedBy[key] = i.RaisedBy
 		}
 	}
 	// Read all interrupts from disk, and then apply the changes that are only in memory, the older overlay first.

@@ -43,7 +43,7 @@ func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(c
 // liveRuns returns the children in a call's thread that are open or have a pending interrupt. The newest comes first, so that no
 // queued one gets its turn while they are stopped.
 func liveRuns(tx *transaction, call event.ThreadID) []stored.StreamID {
-	live := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
+	live := slices.Clone(tx.state.OpenRuns.Calls.InterruptedRuns(call))
 	for _, o := range tx.state.OpenRuns.InThread(call) {
 		if o.Caller() != "" {
 			live = append(live, o.SID)
@@ -67,7 +67,7 @@ func eachLive(tx *transaction, live []stored.StreamID, f func(*stored.Run) error
 	return nil
 }
 
-func isLive(child *stored.Run) bool { return !child.Ended() || child.Asks() }
+func isLive(child *stored.Run) bool { return !child.Ended() || child.Interrupted() }
 
 // newestChild returns the newest child run of a call, whose dispatch names the caller. It returns nil if that run is deleted.
 func newestChild(tx *transaction, call event.ThreadID, live []stored.StreamID) (*stored.Run, error) {

@@ -18,7 +18,7 @@ import (
 
 // overridesDismissal reports whether the retry r may repeat its decision on i. started is the event with that decision.
 func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
-	dismisser, gone, err := existingRun(tx, i.Answerer) // the run B
+	dismisser, gone, err := existingRun(tx, i.ResumingRun) // the run B
 	if gone != nil || err != nil || dismisser.Thread != r.Thread {
 		return false, err
 	}
@@ -31,7 +31,7 @@ func overridesDismissal(tx *transaction, r *stored.Run, started []byte, i *store
 	}
 	// Runs with earlier decisions on the interrupt may have run their tools, and only their records show that. But retention was
 	// free to delete these runs while the interrupt was cancelled.
-	return hasAllRunsAfter(tx, i.AskedBy)
+	return hasAllRunsAfter(tx, i.RaisedBy)
 }
 
 // hasAllRunsAfter reports whether no run is deleted between the interrupted run and the end of its thread.

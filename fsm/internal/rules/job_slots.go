@@ -34,7 +34,7 @@ func hasFreeSlot(tx *transaction, r *stored.Run) bool {
 	// A host steals the run from a holder without the slot. It gets the run only if the run could take its slot back at once.
 	// SlotWith is the run's state from the table above, except that an expired lease that still counts is always SlotTaken.
 	if hasYielded := d.SlotWith(r.Lease) != command.SlotTaken; hasYielded && tx.level >= command.LevelEndings {
-		return open.PlaceAfterYield(r) == command.SlotTaken
+		return open.SlotAfterYield(r) == command.SlotTaken
 	}
 	// The new host gets the slot of the previous one.
 	return true

@@ -48,12 +48,12 @@ func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*
 }
 
 // endTaken ends the queued runs whose messages r takes. They complete without a host. Each is marked as skipped, and records r
-// as its taker. NewestAsker decides which interrupts are cancelled when a queued run gets its turn, so it is not needed any more.
+// as its taker. NewestInterrupted decides which interrupts are cancelled when a queued run gets its turn, so it is not needed any more.
 func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
 	for _, queued := range taken {
 		queued = writableRun(tx, queued)
 		queued.ChangeDispatch(func(d *command.Dispatch) {
-			d.Turn, d.NewestAsker, d.TakenBy = command.TurnSkipped, stored.StreamID{}, r.ID
+			d.Turn, d.NewestInterrupted, d.TakenBy = command.TurnSkipped, stored.StreamID{}, r.ID
 		})
 		// MaxUint64 puts no limit on the size of the events that end the run.
 		if _, err := endByCluster(tx, queued, event.StatusCompleted, math.MaxUint64); err != nil {

@@ -65,8 +65,8 @@ func passTurnOn(tx *transaction, thread event.ThreadID) error {
 	if err := dismissInterrupts(tx, r, &d); err != nil {
 		return err
 	}
-	// Only a queued run needs NewestAsker. From now on r waits for its start time, if that is still ahead.
-	d.Turn, d.NewestAsker, d.Await = command.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
+	// Only a queued run needs NewestInterrupted. From now on r waits for its start time, if that is still ahead.
+	d.Turn, d.NewestInterrupted, d.Await = command.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
 	if waitsForLaterRetry(tx, open) {
 		d.Await = command.Await{Retry: true}
 	}

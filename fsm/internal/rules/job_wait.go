@@ -9,8 +9,7 @@ import (
 )
 
 // The rules for runs that wait for a time, a message or the end of a child run (a "call"). Such a run need not occupy a host. Either its
-// host releases it, and it becomes ready again when the wait is over. Or the host keeps it, and yields only its concurrency slot, which
-// stored names call a "place".
+// host releases it, and it becomes ready again when the wait is over. Or the host keeps it, and yields only its concurrency slot.
 
 // releaseToWait lets a run wait without a host. The wait is the same state as that of a new run before its start time.
 func releaseToWait(tx *transaction, c *command.ReleaseToWait) (command.Result, error) {
@@ -120,21 +119,21 @@ func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.Open
 	return nil
 }
 
-// setPlace lets a run give up its slot in a concurrency limit while its host keeps the run, and take the slot back later.
+// setSlot lets a run give up its slot in a concurrency limit while its host keeps the run, and take the slot back later.
 // Otherwise a run that waits for a child with the same limit could wait for ever.
-func setPlace(tx *transaction, c *command.SetSlot) (command.Result, error) {
+func setSlot(tx *transaction, c *command.SetSlot) (command.Result, error) {
 	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
 	if refusal != nil || err != nil {
 		return command.Result{Refusal: refusal}, err
 	}
-	// Nothing changes if the run has no limit, its lease is neither held nor expired (!Placed), or it takes back a slot that it
+	// Nothing changes if the run has no limit, its lease is neither held nor expired (!HasSlot), or it takes back a slot that it
 	// already has.
 	if !r.Dispatch.Limited() || !r.Lease.HasSlot() || !c.Yield && r.Dispatch.Slot == command.SlotTaken {
 		return command.Result{Run: r.View()}, nil
 	}
 	slot := command.SlotYielded
 	if !c.Yield {
-		slot = tx.state.OpenRuns.PlaceAfterYield(r)
+		slot = tx.state.OpenRuns.SlotAfterYield(r)
 	}
 	r = writableRun(tx, r)
 	r.ChangeDispatch(func(d *command.Dispatch) { d.Slot = slot })

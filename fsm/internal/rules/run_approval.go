@@ -20,7 +20,7 @@ import (
 //   - Apply checks that no older open run has begun a call c1, because its events become a part of B's history. That is this file.
 //   - While B waits behind such a run, Apply checks that run's new events: see [checkApprovalsBehind].
 //
-// In stored names, an "answer" is a decision on an interrupt. AskedBy is the run that has raised the interrupt, Call the id of its tool
+// RaisedBy is the run that has raised the interrupt, Call the id of its tool
 // call, and ApprovedBy the run with the approval.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
@@ -122,7 +122,7 @@ func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (
 	if has, err := hasCall(tx, r, i.Call); !has || tx.level < command.LevelIdleRuns {
 		return has, err
 	}
-	return hasWrittenSince(tx, r, i.AskedBy)
+	return hasWrittenSince(tx, r, i.RaisedBy)
 }
 
 // hasCall reports whether an open run has started a call with this id, or has given it a result. A transcript makes a reused id

@@ -14,7 +14,7 @@ import (
 // behind the open run A. A's events become a part of B's history. So A must not write another call c1, which B would execute, nor
 // raise another interrupt with the approved id.
 //
-// Of a stored interrupt, Call is the id of its tool call, AskedBy the run that has raised it, and ApprovedBy the run with the approval.
+// Of a stored interrupt, Call is the id of its tool call, RaisedBy the run that has raised it, and ApprovedBy the run with the approval.
 
 // checkApprovalsBehind refuses events of r that would replace a tool call or an interrupt that another open run has approved.
 func checkApprovalsBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
@@ -90,7 +90,7 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 	if writesCall(tx, e) {
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(interrupts.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
-	// Dialogue.Asked has the ids of the interrupts that the event raises.
+	// Dialogue.Raised has the ids of the interrupts that the event raises.
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Raised, i.ID) {
 		return false, nil
 	}
@@ -111,10 +111,10 @@ func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interru
 // interrupt first, and it is approved. If the older X, which is r, now raises its own, the approving run could execute X's c1.
 // The two mean the same call only if both repeat the interrupt of a third run.
 func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
-	if tx.level < command.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
+	if tx.level < command.LevelIdleRuns || !createdBefore(r.SID, i.RaisedBy) {
 		return false, nil
 	}
-	interrupted, err := tx.state.RunOf(i.AskedBy)
+	interrupted, err := tx.state.RunOf(i.RaisedBy)
 	if err != nil {
 		return false, err
 	}
@@ -127,15 +127,15 @@ func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, 
 }
 
 // mayRepeatInterrupts reports whether r has resumed interrupts. Such a run can raise the other open ones again, with the same ids.
-func mayRepeatInterrupts(r *stored.Run) bool { return r.Answers > 0 }
+func mayRepeatInterrupts(r *stored.Run) bool { return r.Resumes > 0 }
 
 // carryOver keeps an approval when [recordRaisedInterrupts] replaces an interrupt by i, a new one with the same id.
 //
-// FormerAsker becomes the newest of the runs that have raised this id before. If that is newer than i's own run,
+// FormerlyRaisedBy becomes the newest of the runs that have raised this id before. If that is newer than i's own run,
 // readers know that the current transcript can have another call under the call's id.
 func carryOver(i, replaced *stored.Interrupt) {
-	i.ApprovedBy, i.Pinned, i.FormerAsker = replaced.ApprovedBy, replaced.Pinned, replaced.AskedBy
-	if createdBefore(replaced.AskedBy, replaced.FormerAsker) {
-		i.FormerAsker = replaced.FormerAsker
+	i.ApprovedBy, i.Pinned, i.FormerlyRaisedBy = replaced.ApprovedBy, replaced.Pinned, replaced.RaisedBy
+	if createdBefore(replaced.RaisedBy, replaced.FormerlyRaisedBy) {
+		i.FormerlyRaisedBy = replaced.FormerlyRaisedBy
 	}
 }

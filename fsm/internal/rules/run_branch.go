@@ -40,7 +40,7 @@ func previousOnBranch(tx *transaction, r *stored.Run) (*stored.Run, error) {
 		return nil, err
 	}
 	for n := r.Ordinal; n > t.First; n-- {
-		p, err := tx.state.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: n - 1})
+		p, err := tx.state.FindPosition(stored.Position{Thread: stored.FingerprintOf(r.Thread), Ordinal: n - 1})
 		if p.Gone() || err != nil {
 			return nil, err
 		}
@@ -58,14 +58,14 @@ func checkNewRoots(tx *transaction, r *stored.Run, i *stored.Interrupt, open []*
 		return nil, nil
 	}
 	for _, o := range slices.Backward(open) {
-		if !createdBefore(i.AskedBy, o.SID) || !createdBefore(o.SID, r.SID) {
+		if !createdBefore(i.RaisedBy, o.SID) || !createdBefore(o.SID, r.SID) {
 			continue
 		}
 		switch other, err := tx.state.RunOf(o.SID); {
 		case err != nil:
 			return nil, err
 		case other.Parent == other.ID:
-			return &event.InterruptOutdated{InterruptID: i.ID, AskedBy: i.Asked}, nil
+			return &event.InterruptOutdated{InterruptID: i.ID, AskedBy: i.RaisingRun}, nil
 		case other.Parent != "":
 			return nil, nil
 		}

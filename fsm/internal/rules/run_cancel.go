@@ -65,7 +65,7 @@ func awaitsFirstTurn(r *stored.Run) bool {
 func skipTurn(r *stored.Run) {
 	d := *r.Dispatch
 	d.Turn = command.TurnSkipped
-	d.NewestAsker = stored.StreamID{} // only a queued run has this
+	d.NewestInterrupted = stored.StreamID{} // only a queued run has this
 	r.SetDispatch(d)
 }
 

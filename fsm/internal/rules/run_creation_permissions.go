@@ -47,7 +47,7 @@ func checkCreator(tx *transaction, c *command.CreateRun, retried *stored.Run) (e
 	case c.Sender == nil || c.Sender.Writes || c.Started == nil:
 		return nil, nil
 	}
-	// The run's first event has decisions (Answers), with which it resumes interrupts.
+	// The run's first event has decisions, with which it resumes interrupts.
 	if d := c.Started.Header.Dialogue; d != nil && len(d.Decisions) > 0 {
 		return checkDecisionSender(tx, c, d.Decisions)
 	}
@@ -75,8 +75,8 @@ func checkDecisionSender(tx *transaction, c *command.CreateRun, decisions []even
 		if interrupt == nil || err != nil {
 			return nil, err // without an error, checkDecisions refuses it
 		}
-		// AskedBy is the run that has raised the interrupt.
-		interrupted, err := tx.state.RunOf(interrupt.AskedBy)
+		// RaisedBy is the run that has raised the interrupt.
+		interrupted, err := tx.state.RunOf(interrupt.RaisedBy)
 		if err != nil {
 			return nil, err
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // A deleted run leaves a tombstone: its id, and its position in its thread. These rules remove tombstones after their
-// time. In stored names, a "place" is such a position.
+// time.
 //
 // The leader proposes each removal (a verdict), and the rule checks again that it is due. tx.effects and tx.effect add the
 // change to the state hash. The cycle in it is the range of epochs for new runs, which keeps a run with a reused id apart from
@@ -27,17 +27,17 @@ func forgetRun(tx *transaction, id event.RunID) (command.Result, error) {
 	return command.Result{}, nil
 }
 
-// forgetPlaces removes the positions of deleted runs at the beginning of a thread. If nothing is left, it removes the thread.
+// forgetPositions removes the positions of deleted runs at the beginning of a thread. If nothing is left, it removes the thread.
 //
 // If the first run stays for ever, the thread keeps about 60 bytes for each later run that is deleted, but not its id.
-func forgetPlaces(tx *transaction, thread stored.Fingerprint) (command.Result, error) {
+func forgetPositions(tx *transaction, thread stored.Fingerprint) (command.Result, error) {
 	head, err := tx.state.FindHead(thread)
 	if err != nil {
 		return command.Result{}, err
 	}
 	// due is the number of positions at the beginning whose time is over. It is 0 if the leader's verdict is outdated.
-	due, _, err := tx.changes.Meta.DuePlaces(&head, command.MaxForgottenPositions, func(n event.Ordinal) (stored.Placed, error) {
-		return tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n})
+	due, _, err := tx.changes.Meta.DuePositions(&head, command.MaxForgottenPositions, func(n event.Ordinal) (stored.Occupant, error) {
+		return tx.state.FindPosition(stored.Position{Thread: thread, Ordinal: n})
 	})
 	if due == 0 || err != nil {
 		return refuse(event.ErrStaleVerdict), err

@@ -125,9 +125,9 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	tx.effects.WriteString("deleted")
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
-	// The run can be a child with a pending interrupt. Then ForgetAsker removes it from those children, and its deletion can end
+	// The run can be a child with a pending interrupt. Then ForgetInterrupted removes it from those children, and its deletion can end
 	// the call for which its caller waits (wakeCallers).
-	tx.state.OpenRuns.ForgetAsker(r)
+	tx.state.OpenRuns.ForgetInterrupted(r)
 	if purged {
 		tx.announce(event.ChangePurged, r)
 	} else {

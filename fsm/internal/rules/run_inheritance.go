@@ -33,11 +33,11 @@ func inheritanceOf(tx *transaction, r *stored.Run, events []event.Event) (*inher
 			return nil, err
 		}
 		// Metadata above the limit is refused, so it need not grow further.
-		if interrupt == nil || seen[interrupt.AskedBy] || len(all.metadata) > event.MaxMetadataBytes {
+		if interrupt == nil || seen[interrupt.RaisedBy] || len(all.metadata) > event.MaxMetadataBytes {
 			continue
 		}
-		seen[interrupt.AskedBy] = true
-		from, err := tx.state.RunOf(interrupt.AskedBy)
+		seen[interrupt.RaisedBy] = true
+		from, err := tx.state.RunOf(interrupt.RaisedBy)
 		if err != nil {
 			return nil, err
 		}

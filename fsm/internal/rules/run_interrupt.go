@@ -8,10 +8,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// How the status of an interrupt changes. Stored names say "ask" for raising it, and "answer" for the decision.
+// How the status of an interrupt changes.
 //
-//	run A ends with the interrupt "pay"     it is pending. Asked is the id of A, and AskedBy its internal id (SID)
-//	run B begins with a decision on "pay"   it is resolved or cancelled. Answerer is the id of B, and Answered its internal id
+//	run A ends with the interrupt "pay"     it is pending. RaisingRun is the id of A, and RaisedBy its internal id (SID)
+//	run B begins with a decision on "pay"   it is resolved or cancelled. ResumingRun is the id of B, and ResumedBy its internal id
 //	run B fails                             it usually opens again, so that a third run can bring a decision
 //
 // If A is a child, its caller waits for the result. That wait, the "call", then goes on with B.
@@ -50,11 +50,11 @@ func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Of
 	}
 	for _, resume := range e.Header.Dialogue.Decisions {
 		i := *all[stored.FingerprintOf(resume.InterruptID)]
-		r.Answers++
-		if i.Answered != (stored.StreamID{}) {
+		r.Resumes++
+		if i.ResumedBy != (stored.StreamID{}) {
 			continue // r is a retry that repeats the recorded decision
 		}
-		i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
+		i.Status, i.ResumingRun, i.ResumedBy, i.ResumedAt = event.InterruptResolved, r.ID, r.SID, at
 		if decision := decisions[i.ID]; decision.Permits { // a tool may run
 			i.ApprovedBy = r.SID
 			i.Pinned = decision.AskedBy != "" // the approval names its interrupted run, and counts for no other
@@ -64,7 +64,7 @@ func recordDecisions(tx *transaction, r *stored.Run, e *event.Event, at event.Of
 			i.Status = event.InterruptCancelled
 		}
 		setInterrupt(tx, t, r.Thread, all, i)
-		if err := continueCall(tx, r, i.AskedBy); err != nil {
+		if err := continueCall(tx, r, i.RaisedBy); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func recordRaisedInterrupts(tx *transaction, r *stored.Run, e *event.Event, at e
 		if err := continueCallAfterReplace(tx, r, replaced); err != nil {
 			return err
 		}
-		i := stored.Interrupt{ID: id, Terms: terms[id], Call: toolCalls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
+		i := stored.Interrupt{ID: id, Terms: terms[id], Call: toolCalls[id], RaisingRun: r.ID, RaisedBy: r.SID, RaisedAt: at, Index: uint64(index), Status: event.InterruptPending}
 		if tx.level < command.LevelLifetimes {
 			i.Terms.ExpectsApproval = false // older clusters do not know this term
 		}
@@ -117,7 +117,7 @@ func reopenInterrupts(tx *transaction, r *stored.Run) error {
 	}
 	resumed := make(map[stored.Fingerprint]*stored.Interrupt)
 	for id, i := range all {
-		if i.Answered == r.SID {
+		if i.ResumedBy == r.SID {
 			resumed[id] = i
 		}
 	}
@@ -137,7 +137,7 @@ func reopenInterrupts(tx *transaction, r *stored.Run) error {
 		case isEdit:
 			i.Stays = i.Stays || i.ApprovedBy != stored.StreamID{}
 		case !i.Stays:
-			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
+			i.Status, i.ResumingRun, i.ResumedBy, i.ResumedAt = event.InterruptPending, "", stored.StreamID{}, 0
 		}
 		setInterrupt(tx, t, r.Thread, all, i)
 	}

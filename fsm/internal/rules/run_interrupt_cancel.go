@@ -7,13 +7,13 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// A user can cancel a run together with its interrupts, which the command calls "questions". The effect depends on the run:
+// A user can cancel a run together with its interrupts. The effect depends on the run:
 //
 //   - It has ended with interrupts. These are cancelled, and so are the run's children.
 //   - It is open, and has resumed interrupts. Normally these open again if the run does not succeed. Now they stay closed.
 
-// cancelWithQuestions applies that command. It starts no run, so no agent can mistake the cancel for a decision.
-func cancelWithQuestions(tx *transaction, c *command.CancelWithInterrupts) (command.Result, error) {
+// cancelWithInterrupts applies that command. It starts no run, so no agent can mistake the cancel for a decision.
+func cancelWithInterrupts(tx *transaction, c *command.CancelWithInterrupts) (command.Result, error) {
 	r, refusal, err := existingRun(tx, c.Run)
 	if refusal != nil || err != nil {
 		return command.Result{Refusal: refusal}, err
@@ -42,7 +42,7 @@ func closeForGood(tx *transaction, r *stored.Run) (changed bool, err error) {
 	}
 	for _, id := range stored.SortedKeys(all) {
 		i := *all[id]
-		isRaised, isResumed := i.AskedBy == r.SID, i.Answered == r.SID // by r
+		isRaised, isResumed := i.RaisedBy == r.SID, i.ResumedBy == r.SID // by r
 		switch {
 		case isRaised && state.StatusAt(&i, tx.clock().TimeOfDay()) == event.InterruptPending:
 			i.Status = event.InterruptCancelled
@@ -65,7 +65,7 @@ func closeForGood(tx *transaction, r *stored.Run) (changed bool, err error) {
 // every such cancel, as opposed to a timeout or an expiry.
 func cancelInterruptedRun(tx *transaction, r *stored.Run, withinMs int64) (command.Result, error) {
 	// If r is a child, its caller must not wait for a decision that cannot come. closeInterrupts ends that call.
-	if isInterruptedChild := r.Asks(); isInterruptedChild {
+	if isInterruptedChild := r.Interrupted(); isInterruptedChild {
 		if err := closeInterrupts(tx, r, event.StopCaller); err != nil {
 			return command.Result{}, err
 		}

@@ -12,8 +12,8 @@ import (
 // The checks of a decision. Run A has ended with an interrupt, and the RUN_STARTED of a later run B brings the decision in its
 // input.resume. B is refused unless the interrupt is pending, and B meets its terms: until when, by whom and how it can be resumed.
 //
-// Stored names say "answer" for a decision. In the [stored.Interrupt], AskedBy is the internal id (SID) of A. Once B is accepted,
-// Answerer is its id, and Answered its internal id.
+// In the [stored.Interrupt], RaisedBy is the internal id (SID) of A. Once B is accepted,
+// ResumingRun is its id, and ResumedBy its internal id.
 
 // checkDecisions checks all decisions in the events of r. sender is the credential of the request, or nil without access control.
 func checkDecisions(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
@@ -67,7 +67,7 @@ func checkResumable(tx *transaction, r *stored.Run, started []byte, i *stored.In
 	case err != nil:
 		return nil, err
 	case i.Status != event.InterruptPending && !mayRepeat:
-		return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
+		return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.ResumingRun}, nil
 	// The interrupt needs a credential with write. Any other credential may only cancel it, without a payload.
 	case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!resume.Cancelled || interrupts.DecisionHasPayload(started, i.ID)):
 		return &event.DecisionForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: r.Thread}}, nil
@@ -83,18 +83,18 @@ func repeatsDecision(tx *transaction, r *stored.Run, started []byte, i *stored.I
 		return false, nil
 	}
 	switch {
-	case i.Answerer == "": // no run has decided
+	case i.ResumingRun == "": // no run has decided
 		return interruptedChildGaveUp(tx, i)
-	case i.Answered == (stored.StreamID{}): // no event has a decision: the cluster has cancelled the interrupt for a queued message
+	case i.ResumedBy == (stored.StreamID{}): // no event has a decision: the cluster has cancelled the interrupt for a queued message
 		return overridesDismissal(tx, r, started, i)
 	}
 	// An earlier run has decided, and the interrupt has stayed closed. Only a retry in that run's chain may repeat the decision.
-	decider, gone, err := existingRun(tx, i.Answerer)
+	decider, gone, err := existingRun(tx, i.ResumingRun)
 	if gone != nil || err != nil {
 		return false, err
 	}
 	chainStart := r.First()
-	return decider.SID == i.Answered && (decider.ID == chainStart || decider.First() == chainStart), nil
+	return decider.SID == i.ResumedBy && (decider.ID == chainStart || decider.First() == chainStart), nil
 }
 
 // comesLate reports whether a decision must be refused because its interrupt has expired.
@@ -112,6 +112,6 @@ func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, resume event
 
 // interruptedChildGaveUp reports whether the run that raised i is a child whose call has failed, because no decision came in time.
 func interruptedChildGaveUp(tx *transaction, i *stored.Interrupt) (bool, error) {
-	interrupted, err := tx.state.RunOf(i.AskedBy)
-	return err == nil && interrupted.Unanswered(), err
+	interrupted, err := tx.state.RunOf(i.RaisedBy)
+	return err == nil && interrupted.Undecided(), err
 }

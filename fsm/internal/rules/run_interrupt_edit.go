@@ -30,6 +30,6 @@ func replacesInterruptedRun(tx *transaction, r *stored.Run, i *stored.Interrupt)
 	if refusal != nil || err != nil {
 		return errors.Is(refusal, event.ErrRunDeleted), err
 	}
-	interrupted := i.AskedBy
+	interrupted := i.RaisedBy
 	return parent.Thread == r.Thread && createdBefore(parent.SID, interrupted), nil
 }

@@ -7,7 +7,7 @@ import (
 
 // This file writes and removes the interrupts of a thread. Each change is made in the overlay, in the map "all" with the
 // thread's present interrupts, and in the thread's head. The head has their number and the XOR of their ids, with which a later read
-// detects a missing one. The field AskedBy of an interrupt is the run that raised it.
+// detects a missing one. The field RaisedBy of an interrupt is the run that raised it.
 
 // setInterrupt adds or replaces an interrupt.
 func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID, all map[stored.Fingerprint]*stored.Interrupt, i stored.Interrupt) {
@@ -18,7 +18,7 @@ func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID
 	}
 	all[id] = &i
 	if byRun := tx.interruptIndex[thread]; byRun != nil {
-		byRun[i.AskedBy] = append(byRun[i.AskedBy], id)
+		byRun[i.RaisedBy] = append(byRun[i.RaisedBy], id)
 	}
 	tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: id}, &i)
 	// The change becomes a part of the state hash.
@@ -38,7 +38,7 @@ func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) er
 		return err
 	}
 	for _, id := range groupInterruptsByRun(tx, r.Thread, all)[r.SID] {
-		if i := all[id]; i == nil || i.AskedBy != r.SID {
+		if i := all[id]; i == nil || i.RaisedBy != r.SID {
 			continue
 		}
 		delete(all, id)
@@ -60,7 +60,7 @@ func groupInterruptsByRun(tx *transaction, thread event.ThreadID, all map[stored
 	if byRun == nil {
 		byRun = make(interruptsByRun)
 		for id, i := range all {
-			byRun[i.AskedBy] = append(byRun[i.AskedBy], id)
+			byRun[i.RaisedBy] = append(byRun[i.RaisedBy], id)
 		}
 		if tx.interruptIndex == nil {
 			tx.interruptIndex = make(map[event.ThreadID]interruptsByRun)

@@ -10,8 +10,8 @@ import (
 // it. If no host comes in time, the run ends as lost. Only the lessor, a loop on the leader, keeps these times. It proposes verdicts,
 // which Apply checks again.
 
-// lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
-func lapseLease(tx *transaction, c *command.ExpireLease) (command.Result, error) {
+// expireLease lets other hosts acquire a run, because its holder did not renew the lease in time.
+func expireLease(tx *transaction, c *command.ExpireLease) (command.Result, error) {
 	r, stale, err := findRunOfVerdict(tx, c.Run, c.Epoch, c.Tail)
 	if stale || err != nil || r.Lease != event.LeaseStateHeld {
 		return refuse(event.ErrStaleVerdict), err
@@ -57,7 +57,7 @@ func expireRun(tx *transaction, c *command.ExpireRun) (command.Result, error) {
 	// Since the lessor decided, the run's agent has been paused, or has got the setting keepWaiting, with which its runs wait for a
 	// host without a limit. So only the lease expires, and the run stays open.
 	if keepsWaiting(tx, r) {
-		return lapseLease(tx, &command.ExpireLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
+		return expireLease(tx, &command.ExpireLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
 	}
 	return endByCluster(tx, r, event.StatusLost, c.MaxBytes)
 }

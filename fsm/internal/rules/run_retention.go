@@ -93,12 +93,12 @@ func cancelUnprovable(tx *transaction, thread event.ThreadID, interrupts []*stor
 	}
 	for _, pending := range interrupts {
 		cancelled := *pending
-		cancelled.Status, cancelled.Answerer = event.InterruptCancelled, ""
+		cancelled.Status, cancelled.ResumingRun = event.InterruptCancelled, ""
 		setInterrupt(tx, t, thread, all, cancelled)
-		interrupted, err := tx.state.RunOf(cancelled.AskedBy)
-		// Asks says that the interrupted run is a child with pending interrupts. End its call, because its caller must not wait
+		interrupted, err := tx.state.RunOf(cancelled.RaisedBy)
+		// Interrupted says that the interrupted run is a child with pending interrupts. End its call, because its caller must not wait
 		// for a decision that cannot come.
-		if err == nil && interrupted.Asks() {
+		if err == nil && interrupted.Interrupted() {
 			err = closeInterrupts(tx, interrupted, event.StopCaller)
 		}
 		if err != nil {

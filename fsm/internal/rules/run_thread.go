@@ -6,8 +6,7 @@ import (
 )
 
 // A thread is a list of runs. Each run gets the next position, its ordinal, and positions are never used again. If a thread has had
-// three runs and the second is deleted, its head has Next = 3 and Live = 2, and position 1 is empty. Stored names call a position a
-// "place".
+// three runs and the second is deleted, its head has Next = 3 and Live = 2, and position 1 is empty.
 
 // joinThread gives a new run its position in its thread.
 func joinThread(tx *transaction, r *stored.Run) error {
@@ -25,7 +24,7 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	t.Next++
 	t.Live++
 	t.Activity = tx.now
-	tx.changes.SetSlot(r, stored.Placed{SID: r.SID})
+	tx.changes.SetSlot(r, stored.Occupant{SID: r.SID})
 	return nil
 }
 
@@ -42,9 +41,9 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	}
 	// If retention has purged the run, its position keeps the run's tail (the number of its events). So a reader of the thread
 	// learns whether it has missed events.
-	left := stored.Placed{}
+	left := stored.Occupant{}
 	if purged {
-		left = stored.Placed{Purged: true, Tail: r.Tail}
+		left = stored.Occupant{Purged: true, Tail: r.Tail}
 	}
 	tx.changes.SetSlot(r, left)
 	return forgetInterrupts(tx, t, r)
@@ -55,7 +54,7 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 func newestRuns(tx *transaction, t *stored.ThreadHead, most uint64) ([]stored.StreamID, error) {
 	runs, thread := make([]stored.StreamID, 0, most), stored.FingerprintOf(t.ID)
 	for n := t.Next; n > 0 && len(runs) < cap(runs); n-- {
-		p, err := tx.state.FindPosition(stored.Place{Thread: thread, Ordinal: n - 1})
+		p, err := tx.state.FindPosition(stored.Position{Thread: thread, Ordinal: n - 1})
 		if err != nil {
 			return nil, err
 		}

@@ -304,8 +304,8 @@ func endWake(tx *transaction, s *stored.Subscription) (next bool, err error) {
 	return next, err
 }
 
-// lapseWake ends a wake whose consumer did not renew its lease in time.
-func lapseWake(tx *transaction, c *command.ExpireWake) (command.Result, error) {
+// expireWake ends a wake whose consumer did not renew its lease in time.
+func expireWake(tx *transaction, c *command.ExpireWake) (command.Result, error) {
 	s := tx.state.Subs.Find(c.ID)
 	if s == nil || s.Generation != c.Generation || s.Deadline == 0 || tx.clocks().Uptime < s.Deadline {
 		return refuse(event.ErrStaleVerdict), nil

@@ -41,7 +41,7 @@ type Cache struct {
 	streamNames simplelru.LRUCache[event.StreamName, stored.NameEntry]
 	streams     simplelru.LRUCache[stored.StreamID, *stored.Stream] // never changed after they are added
 	Threads     simplelru.LRUCache[stored.Fingerprint, stored.ThreadHead]
-	positions   simplelru.LRUCache[stored.Place, stored.Placed] // by position in a thread: the run there, or its tombstone
+	positions   simplelru.LRUCache[stored.Position, stored.Occupant] // by position in a thread: the run there, or its tombstone
 
 	// Terminals has the last events of ended runs. They never change, so readers add them without the state's lock. A reader
 	// looks here only after it has found the run's head, so the entry of a deleted run does no harm.
@@ -99,7 +99,7 @@ func newCache() *Cache {
 		streamNames: must(lru.New[event.StreamName, stored.NameEntry](cachedRuns)),
 		streams:     must(lru.New[stored.StreamID, *stored.Stream](cachedRuns)),
 		Threads:     must(lru.New[stored.Fingerprint, stored.ThreadHead](CachedThreads)),
-		positions:   must(lru.New[stored.Place, stored.Placed](cachedPositions)),
+		positions:   must(lru.New[stored.Position, stored.Occupant](cachedPositions)),
 
 		Terminals:      memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
 		InterruptTexts: memory.NewCache[InterruptTextKey, InterruptText](cachedInterruptBytes),

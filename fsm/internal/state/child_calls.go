@@ -87,8 +87,8 @@ func findResumingRun(s *State, r *stored.Run) (_ *stored.Run, ended bool, err er
 	t, err := s.FindThread(r.Thread)
 	deleted := false // a run after r is deleted
 	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {
-		var p stored.Placed
-		if p, err = s.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: n}); err != nil || p.Gone() {
+		var p stored.Occupant
+		if p, err = s.FindPosition(stored.Position{Thread: stored.FingerprintOf(r.Thread), Ordinal: n}); err != nil || p.Gone() {
 			deleted = true
 			continue
 		}

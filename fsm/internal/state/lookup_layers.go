@@ -86,11 +86,11 @@ func (l *layers) Drop(names stored.NameIndex) {
 			l.Cache.streams.Remove(sid)
 		}
 	}
-	// Heads has the heads of threads, and Places says which run is at a position of a thread.
+	// Heads has the heads of threads, and Positions says which run is at a position of a thread.
 	for thread, head := range o.Heads {
 		l.Cache.Threads.Add(thread, *head)
 	}
-	for at, p := range o.Places {
+	for at, p := range o.Positions {
 		l.Cache.positions.Add(at, p)
 	}
 	l.Cache.updateThreadRuns(o)

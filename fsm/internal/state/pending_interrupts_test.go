@@ -22,9 +22,9 @@ func TestPendingInterruptsEqualTheStore(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"flush": func(t *rapid.T) {
 				key := stored.InterruptKey{ID: stored.Fingerprint{rapid.ByteMax(3).Draw(t, "id")}}
-				asked := &stored.Interrupt{Status: event.InterruptPending, Index: rapid.Uint64().Draw(t, "index")}
-				i := rapid.SampledFrom([]*stored.Interrupt{nil, asked, {Status: event.InterruptResolved}}).Draw(t, "change")
-				if delete(store, key); i == asked {
+				raised := &stored.Interrupt{Status: event.InterruptPending, Index: rapid.Uint64().Draw(t, "index")}
+				i := rapid.SampledFrom([]*stored.Interrupt{nil, raised, {Status: event.InterruptResolved}}).Draw(t, "change")
+				if delete(store, key); i == raised {
 					store[key] = i
 				}
 				o := stored.NewOverlay()

@@ -49,7 +49,7 @@ func ProtectsApproval(s *State, run *stored.Run, readInterrupts interruptReader)
 	}
 	interrupts, err := readInterrupts(&thread, run.Thread)
 	for _, interrupt := range interrupts { // in any order
-		isRaisedByRun := interrupt.AskedBy == run.SID
+		isRaisedByRun := interrupt.RaisedBy == run.SID
 		if isRaisedByRun && WaitingApproval(s, run.Thread, interrupt) != nil {
 			return true, nil
 		}

@@ -25,7 +25,7 @@ func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) 
 
 // findAt returns the run at a position of a thread, or nil if it is deleted.
 func findAt(s *State, thread event.ThreadID, n event.Ordinal) (*stored.Run, error) {
-	p, err := s.FindPosition(stored.Place{Thread: stored.FingerprintOf(thread), Ordinal: n})
+	p, err := s.FindPosition(stored.Position{Thread: stored.FingerprintOf(thread), Ordinal: n})
 	if err != nil || p.Gone() {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 // reopens the interrupt. Now run C brings the approval again, and reads B's records to learn what has been done already. Without B,
 // it could pay twice. So B is "evidence" for the interrupt, and retention keeps it.
 //
-// In a [stored.Interrupt], Asked and AskedBy are the id and the internal id (SID) of A. Answered is the internal id of the run that
+// In a [stored.Interrupt], RaisingRun and RaisedBy are the id and the internal id (SID) of A. ResumedBy is the internal id of the run that
 // resumes it at present. earlierRunsBegin in package project reads the evidence.
 
 // isEvidence reports whether a run that resumes i needs the ended run r to learn what has been done already.
@@ -19,11 +19,11 @@ func (n retentionCheck) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, er
 	switch {
 	case r.Status == event.StatusCompleted:
 		return n.mayHaveToolResult(r, i)
-	case r.SID.Order() > i.AskedBy.Order(): // r is newer than the interrupted run, as B is
+	case r.SID.Order() > i.RaisedBy.Order(): // r is newer than the interrupted run, as B is
 		// r counts if it has resumed an interrupt without success (ReopensInterrupts). An agent can also begin a tool without a
 		// decision, so any other work counts too, unless r has itself ended with an interrupt (StatusWaiting).
 		return ReopensInterrupts(r) || r.Status != event.StatusWaiting && r.Tail > startAndEnd, nil
-	case r.SID == i.AskedBy:
+	case r.SID == i.RaisedBy:
 		return n.isResumedAgain(r, i)
 	}
 	return n.isOlderEvidence(r, i)
@@ -35,7 +35,7 @@ const startAndEnd = 2
 // mayHaveToolResult reports whether the completed run r can have the result of an interrupt's tool. Only the first completed run
 // after the interrupt can. A later one has found the tool call in the state in which that first run has left it.
 func (n retentionCheck) mayHaveToolResult(r *stored.Run, i *stored.Interrupt) (bool, error) {
-	interrupted, err := findNamed(n.state, i.Asked)
+	interrupted, err := findNamed(n.state, i.RaisingRun)
 	if interrupted == nil || interrupted.Ordinal > r.Ordinal || r.Ordinal-interrupted.Ordinal > maxScannedRuns {
 		return false, err
 	}
@@ -46,7 +46,7 @@ func (n retentionCheck) mayHaveToolResult(r *stored.Run, i *stored.Interrupt) (b
 // isResumedAgain reports whether an open run resumes the interrupt i of r, after an earlier run has tried that without success: C is
 // open, and r is A. A pending interrupt does not keep its own run, but is purged together with it.
 func (n retentionCheck) isResumedAgain(r *stored.Run, i *stored.Interrupt) (bool, error) {
-	resuming := n.state.OpenRuns.BySID[i.Answered]
+	resuming := n.state.OpenRuns.BySID[i.ResumedBy]
 	if resuming == nil {
 		return false, nil
 	}
@@ -56,7 +56,7 @@ func (n retentionCheck) isResumedAgain(r *stored.Run, i *stored.Interrupt) (bool
 
 // isOlderEvidence is isEvidence for a run from before the interrupted one.
 func (n retentionCheck) isOlderEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
-	interrupted, err := findNamed(n.state, i.Asked)
+	interrupted, err := findNamed(n.state, i.RaisingRun)
 	if interrupted == nil { // the leader reads the interrupts before it takes the lock, so the run can be deleted by now
 		return false, err
 	}
@@ -77,7 +77,7 @@ const maxScannedRuns = 100
 // its thread. It reports whether one of these runs has reopened an interrupt, and whether one has completed.
 func (n retentionCheck) scanBetween(r *stored.Run, end event.Ordinal) (reopened, completed bool, err error) {
 	for at := r.Ordinal; at < min(end, r.Ordinal+maxScannedRuns); at++ {
-		p, err := n.state.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: at})
+		p, err := n.state.FindPosition(stored.Position{Thread: stored.FingerprintOf(r.Thread), Ordinal: at})
 		if err != nil {
 			return false, false, err
 		}

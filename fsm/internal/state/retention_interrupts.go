@@ -11,7 +11,7 @@ import (
 // interrupts. In retention_approval_evidence.go, isEvidence says whether one of them needs a run: a run that resumes the interrupt
 // would read that run to learn what has been done already.
 //
-// In a [stored.Interrupt], Asked and AskedBy are the id and the internal id (SID) of the run that raised it. Answerer and Answered
+// In a [stored.Interrupt], RaisingRun and RaisedBy are the id and the internal id (SID) of the run that raised it. ResumingRun and ResumedBy
 // are those of the run that resumes it.
 
 // neededByInterrupt reports whether an open interrupt needs the run. The run's own pending interrupts count only with countOwn.
@@ -21,7 +21,7 @@ func (n retentionCheck) neededByInterrupt(r *stored.Run, countOwn bool) (bool, e
 		switch {
 		case !n.isOpen(i):
 		// Another run has raised the interrupt. The run that resumes it may have to read r.
-		case i.AskedBy != r.SID:
+		case i.RaisedBy != r.SID:
 			if needed, err := n.isEvidence(r, i); needed || err != nil {
 				return true, err
 			}
@@ -49,7 +49,7 @@ func InterruptsThatNeed(s *State, r *stored.Run) (interrupts []*stored.Interrupt
 		}
 	}
 	if at := slices.IndexFunc(interrupts, n.isBeingResumed); at >= 0 {
-		resuming = interrupts[at].Answerer
+		resuming = interrupts[at].ResumingRun
 	}
 	return interrupts, resuming, err
 }
@@ -66,7 +66,7 @@ func (n retentionCheck) unfinished(thread event.ThreadID) (runs []*stored.Run, e
 	}
 	for _, i := range interrupts {
 		if n.isOpen(i) {
-			ids = append(ids, i.Asked)
+			ids = append(ids, i.RaisingRun)
 		}
 	}
 	for _, id := range ids {
@@ -88,7 +88,7 @@ func (n retentionCheck) isOpen(i *stored.Interrupt) bool {
 
 // isBeingResumed reports whether the run that has resumed an interrupt is open. If that run fails, the interrupt opens again.
 func (n retentionCheck) isBeingResumed(i *stored.Interrupt) bool {
-	return n.state.OpenRuns.BySID[i.Answered] != nil
+	return n.state.OpenRuns.BySID[i.ResumedBy] != nil
 }
 
 // interruptsConcerning returns the interrupts that can need a run. No later run continues a completed run, so that gets none,
@@ -112,10 +112,10 @@ func (n retentionCheck) undecided(thread event.ThreadID) (interrupts []*stored.I
 	all, err := n.interrupts(&t, thread)
 	for _, i := range all {
 		isUndecided := i.Status == event.InterruptPending || n.isBeingResumed(i)
-		// The cluster can cancel an interrupt for a queued message, which is then an Answerer without an internal id. A retry can
+		// The cluster can cancel an interrupt for a queued message, which is then a ResumingRun without an internal id. A retry can
 		// override that cancel until a host has got the message.
-		if !isUndecided && i.Answerer != "" && i.Answered == (stored.StreamID{}) {
-			by, err := findNamed(n.state, i.Answerer)
+		if !isUndecided && i.ResumingRun != "" && i.ResumedBy == (stored.StreamID{}) {
+			by, err := findNamed(n.state, i.ResumingRun)
 			if err != nil {
 				return nil, err
 			}
@@ -143,7 +143,7 @@ func (l *threadLookup) hasPendingInterrupt(r *stored.Run, interrupts interruptRe
 	}
 	all, err := interrupts(&t, r.Thread)
 	for _, i := range all {
-		if i.AskedBy == r.SID && i.Status == event.InterruptPending {
+		if i.RaisedBy == r.SID && i.Status == event.InterruptPending {
 			return true, nil
 		}
 	}

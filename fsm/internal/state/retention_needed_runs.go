@@ -18,7 +18,7 @@ func (n retentionCheck) neededByDependent(r *stored.Run) (bool, error) {
 	// A run that has just begun builds on the newest dependent, but has not yet said so.
 	isContinued := len(n.state.OpenRuns.InThread(r.Thread)) > 0
 	for back := event.Ordinal(0); back < maxScannedRuns && r.Ordinal+back <= t.Dependent; back++ {
-		p, err := n.state.FindPosition(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: t.Dependent - back})
+		p, err := n.state.FindPosition(stored.Position{Thread: stored.FingerprintOf(r.Thread), Ordinal: t.Dependent - back})
 		if err != nil {
 			return false, err
 		}

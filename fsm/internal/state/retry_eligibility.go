@@ -128,7 +128,7 @@ func (l *laterRunSearch) result() AfterFailure {
 
 // mayBeIdle reports whether a run has ended, and its stored head shows no work.
 func mayBeIdle(r *stored.Run) bool {
-	raisedInterrupt, resumedInterrupt, calledChild := r.Status == event.StatusWaiting, r.Answers != 0, r.Dispatch.OrZero().NewestChild != 0
+	raisedInterrupt, resumedInterrupt, calledChild := r.Status == event.StatusWaiting, r.Resumes != 0, r.Dispatch.OrZero().NewestChild != 0
 	return r.Ended() && !raisedInterrupt && !resumedInterrupt && !calledChild
 }
 
@@ -137,5 +137,5 @@ func IsUnclaimedMessage(r *stored.Run) bool {
 	// The run has only its RUN_STARTED, and perhaps the terminal event with which it was lost or cancelled.
 	untouched := r.Tail == 1 && !r.Ended() || r.Tail == 2 && (r.Status == event.StatusLost || r.Status == event.StatusCancelled)
 	// It never had a lease, resumes no interrupt, and has no parent, unless it is a retry of that parent.
-	return untouched && r.Epoch == 0 && r.Answers == 0 && r.Parent == r.RetryOf()
+	return untouched && r.Epoch == 0 && r.Resumes == 0 && r.Parent == r.RetryOf()
 }

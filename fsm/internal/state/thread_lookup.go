@@ -10,7 +10,7 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// threadLookup finds the data of threads: their heads, the positions of their runs (stored as "places"), and interrupts. Each
+// threadLookup finds the data of threads: their heads, the positions of their runs, and interrupts. Each
 // lookup searches the overlays with the unflushed changes, then the cache, and then Badger. Apply and all readers use it, under
 // the lock that [layers] requires.
 type threadLookup struct {
@@ -57,9 +57,9 @@ func (l *threadLookup) memoryHead(fp stored.Fingerprint) (t stored.ThreadHead, o
 }
 
 // FindPosition returns what is at a position of the thread. The position must have been used, and must not be forgotten.
-func (l *threadLookup) FindPosition(at stored.Place) (p stored.Placed, err error) {
+func (l *threadLookup) FindPosition(at stored.Position) (p stored.Occupant, err error) {
 	for _, o := range l.Overlays() {
-		if p, ok := o.Places[at]; ok {
+		if p, ok := o.Positions[at]; ok {
 			return p, nil
 		}
 	}
@@ -67,7 +67,7 @@ func (l *threadLookup) FindPosition(at stored.Place) (p stored.Placed, err error
 		return p, nil
 	}
 	err = l.fetch(func(txn *badger.Txn) (err error) {
-		p, err = stored.GetPlace(txn, at)
+		p, err = stored.GetOccupant(txn, at)
 		return err
 	}, func() { l.Cache.positions.Add(at, p) })
 	return p, err
@@ -122,17 +122,17 @@ func (l *threadLookup) LoadInterrupt(t *stored.ThreadHead, thread event.ThreadID
 
 // ReadPosition opens the run at a position of a thread. The caller closes it. If the run was deleted, ReadPosition returns
 // what is left of it. Both results are nil if no run has been created there yet.
-func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead, deleted *stored.Placed, err error) {
+func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead, deleted *stored.Occupant, err error) {
 	err = s.Lookup(func() error {
 		t, err := s.FindThread(id)
 		if err != nil || n >= t.Next {
 			return err
 		}
 		if n < t.First { // the position is forgotten, so nobody knows how many events its run had
-			deleted = &stored.Placed{Purged: true, Tail: event.MaxOffset}
+			deleted = &stored.Occupant{Purged: true, Tail: event.MaxOffset}
 			return nil
 		}
-		p, err := s.FindPosition(stored.Place{Thread: stored.FingerprintOf(id), Ordinal: n})
+		p, err := s.FindPosition(stored.Position{Thread: stored.FingerprintOf(id), Ordinal: n})
 		if err != nil {
 			return err
 		}
@@ -150,10 +150,10 @@ func (s *State) ReadPosition(id event.ThreadID, n event.Ordinal) (read *RunRead,
 	return read, deleted, err
 }
 
-// CompareInterrupts puts the newest run first, and keeps the order in which one run has raised its interrupts. AskedBy is the
+// CompareInterrupts puts the newest run first, and keeps the order in which one run has raised its interrupts. RaisedBy is the
 // [stored.StreamID] of the interrupted run, and these ids sort in the order of creation.
 func CompareInterrupts(a, b *stored.Interrupt) int {
-	return cmp.Or(slices.Compare(b.AskedBy[:], a.AskedBy[:]), cmp.Compare(a.Index, b.Index))
+	return cmp.Or(slices.Compare(b.RaisedBy[:], a.RaisedBy[:]), cmp.Compare(a.Index, b.Index))
 }
 
 // StatusAt returns the status of an interrupt as readers see it. An expired interrupt is still stored as pending.

@@ -7,10 +7,10 @@ import (
 
 // What follows from a run that has failed, was cancelled or is lost. Apply and readers both use this, so that they agree.
 
-// ReopensInterrupts reports whether a run has resumed interrupts, which Answers counts, and did not succeed. Such interrupts
+// ReopensInterrupts reports whether a run has resumed interrupts, which Resumes counts, and did not succeed. Such interrupts
 // usually open again.
 func ReopensInterrupts(r *stored.Run) bool {
-	return r.Answers > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
+	return r.Resumes > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
 }
 
 // CleanedUp reports whether the cleanup of a run that did not succeed has begun: a host has got one of its deferred children.

@@ -193,14 +193,14 @@ func checks(s *secure, acme, globex string) {
 	run(job, acme+"42", "host"+acme)
 	run(other, acme+"43", "host"+acme)
 	run(foreign, globex+"t", "host"+acme)
-	asked := acme + "asked"
-	s.must("POST", "/v1/runs/"+asked+"/events", fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":%q},{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}]`, acme+"42"))
+	interrupted := acme + "asked"
+	s.must("POST", "/v1/runs/"+interrupted+"/events", fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":%q},{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}]`, acme+"42"))
 	s.must("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,"started":false}`, acme+"answer", acme+"42"))
 
 	_, k := s.key(tenantGrants)
 	b := s.ticket(s.root.Text(), fmt.Sprintf(`[{"may":["read"],"thread":%q}]`, acme+"42"), time.Hour)
 	h := s.ticket(s.root.Text(), fmt.Sprintf(`[{"may":["read","write"],"run":%q,"epoch":1}]`, job), time.Hour)
-	answerer := s.ticket(s.root.Text(), fmt.Sprintf(`[{"may":["read","write"],"run":%q}]`, acme+"answer"), time.Hour)
+	decider := s.ticket(s.root.Text(), fmt.Sprintf(`[{"may":["read","write"],"run":%q}]`, acme+"answer"), time.Hour)
 	inURL := [3]string{"?" + b, "?" + h, "?" + s.ticket(k, tenantGrants, time.Hour)}
 	callers := [3]string{b, h, k}
 
@@ -270,7 +270,7 @@ func checks(s *secure, acme, globex string) {
 	for _, r := range writes {
 		ask(r, callers)
 	}
-	ask(row{"POST", runs + acme + "answer/events", `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"i","status":"resolved"}]}}`, [3]string{"403", "403", "200"}, nil}, [3]string{b, answerer, k})
+	ask(row{"POST", runs + acme + "answer/events", `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"i","status":"resolved"}]}}`, [3]string{"403", "403", "200"}, nil}, [3]string{b, decider, k})
 	more := s.ticket(k, `[{"may":["read"],"prefix":""}]`, time.Hour)
 	if a := s.do(more, "GET", runs+foreign, ""); a.status != 403 {
 		s.Errorf("a ticket for more than its key may do: %d", a.status)
@@ -408,16 +408,16 @@ func TestAppendsEndWithTheirCredential(t *testing.T) {
 			s.Fatal(err, resp)
 		}
 		defer resp.Body.Close()
-		answers := bufio.NewReader(resp.Body)
+		responses := bufio.NewReader(resp.Body)
 		if _, err := io.WriteString(lines, `{"id":1,"runId":"acme:r","events":[{"type":"CUSTOM","name":"n","value":1}]}`+"\n"); err != nil {
 			s.Fatal(err)
 		}
-		if line, err := answers.ReadString('\n'); err != nil || !strings.HasPrefix(line, `{"id":1,"firstOffset":1,`) {
+		if line, err := responses.ReadString('\n'); err != nil || !strings.HasPrefix(line, `{"id":1,"firstOffset":1,`) {
 			s.Fatalf("%s, %v", line, err)
 		}
 		s.must("DELETE", "/v1/keys/"+id, "")
 		revoked := time.Now()
-		rest, _ := io.ReadAll(answers)
+		rest, _ := io.ReadAll(responses)
 		if last := string(bytes.TrimSpace(rest)); !strings.HasPrefix(last, `{"problem":{`) || !strings.Contains(last, `"code":"unauthenticated"`) {
 			s.Errorf("the stream ended with %q", last)
 		}
@@ -769,11 +769,11 @@ func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 			s.Fatal(a)
 		}
 		s.cluster.Isolate(follower)
-		answers := make(chan secureResponse, 2)
+		responses := make(chan secureResponse, 2)
 		early, late := write(), write()
-		go func() { answers <- s.send(early) }() // the node still trusts its keys
+		go func() { responses <- s.send(early) }() // the node still trusts its keys
 		time.Sleep(2 * time.Second)
-		go func() { answers <- s.send(late) }()
+		go func() { responses <- s.send(late) }()
 		time.Sleep(time.Second)
 		s.node = leader
 		s.must("DELETE", "/v1/keys/"+id, "")
@@ -781,7 +781,7 @@ func TestWritesOfANodeThatWasCutOff(t *testing.T) {
 		s.cluster.Heal(follower)
 		for range 2 {
 			// The response is 503 if the node learns that the keys have changed long before the change arrives.
-			if a := <-answers; a.status != 401 && a.status != 503 {
+			if a := <-responses; a.status != 401 && a.status != 503 {
 				s.Errorf("%d %s", a.status, a.body)
 			}
 		}

@@ -122,9 +122,9 @@ func TestChildrenResumesAndRetriesInheritTheJob(t *testing.T) {
 	h.enqueue("b", "u", `,"keepWaiting":true,"priority":"low"`)
 	h.claim("")
 	h.end("b", raisesInterrupt)
-	answer := h.must(201, "POST", "/v1/runs", resumeIn("u", `"status":"resolved"`))
-	job(answer, "")
-	id := answer.json(t, "runId").(string)
+	resuming := h.must(201, "POST", "/v1/runs", resumeIn("u", `"status":"resolved"`))
+	job(resuming, "")
+	id := resuming.json(t, "runId").(string)
 	h.claim("")
 	h.end(id, agentFailed)
 	job(h.must(201, "POST", "/v1/runs/"+id+"/retry", ""), "")
@@ -170,8 +170,8 @@ func TestPriorityNeedsThePermissionOfALimit(t *testing.T) {
 	h.enqueue("a:asks", "a:u", `,"agent":"asker","priority":"high"`, backend...)
 	h.claim(`,"agent":"asker"`, backend...)
 	h.write("a:asks", raisesInterrupt, backend)
-	answerer := as(root, pageGrant(`"thread":"a:u"`, `{"priority":"low"}`))
-	h.has(h.must(201, "POST", "/v1/runs", resumeIn("a:u", `"status":"resolved"`), answerer...), "priority", `"high"`)
+	decider := as(root, pageGrant(`"thread":"a:u"`, `{"priority":"low"}`))
+	h.has(h.must(201, "POST", "/v1/runs", resumeIn("a:u", `"status":"resolved"`), decider...), "priority", `"high"`)
 
 	for grant, status := range map[string]int{`{"may":["observe"]}`: 403, `{"may":["create","write"],"prefix":""}`: 403, `{"may":["operate"]}`: 200} {
 		for _, path := range []string{"", "/", "/a"} {

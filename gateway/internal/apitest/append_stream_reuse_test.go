@@ -12,9 +12,9 @@ func TestShortAppendRequestsShareAConnection(t *testing.T) {
 	_, ask := start(t).raw()
 	for _, run := range []string{"a", "b", "c"} {
 		body := appendLine("1", run, started())
-		answer := ask(fmt.Sprintf("POST /v1/append HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
-		if !strings.HasPrefix(answer, `200 {"id":1,"firstOffset":0,"tail":1,`) {
-			t.Fatalf("run %s: %s", run, answer)
+		response := ask(fmt.Sprintf("POST /v1/append HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
+		if !strings.HasPrefix(response, `200 {"id":1,"firstOffset":0,"tail":1,`) {
+			t.Fatalf("run %s: %s", run, response)
 		}
 	}
 }

@@ -298,17 +298,17 @@ type slowLog struct {
 	allow map[event.RunID]chan struct{}
 }
 
-func (l *slowLog) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer)) {
+func (l *slowLog) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.AppendResult)) {
 	runs := map[event.RunID][]int{}
 	for i, a := range appends {
 		runs[a.Run] = append(runs[a.Run], i)
 	}
 	var all sync.WaitGroup
-	for run, places := range runs {
+	for run, positions := range runs {
 		all.Go(func() {
 			<-l.allow[run]
-			for _, i := range places {
-				l.oneByOne.AppendAll(ctx, appends[i:i+1], func(a []raftlog.Answer) {
+			for _, i := range positions {
+				l.oneByOne.AppendAll(ctx, appends[i:i+1], func(a []raftlog.AppendResult) {
 					a[0].At = i
 					onResults(a)
 				})
@@ -357,7 +357,7 @@ type gatedLog struct {
 	most    atomic.Int64
 }
 
-func (l *gatedLog) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer)) {
+func (l *gatedLog) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.AppendResult)) {
 	n := l.waiting.Add(int64(len(appends)))
 	for old := l.most.Load(); old < n && !l.most.CompareAndSwap(old, n); old = l.most.Load() {
 	}
@@ -387,14 +387,14 @@ func TestAppendStreamBackPressure(t *testing.T) {
 		}
 		s.body.Close()
 	}()
-	answered := map[string]bool{}
+	responded := map[string]bool{}
 	for range lines {
 		id, _, _ := strings.Cut(s.next(), `,"firstOffset":0`)
-		answered[id] = true
+		responded[id] = true
 	}
 	s.end()
-	if most := log.most.Load(); len(answered) != lines || most > 2*limit {
-		t.Errorf("%d of %d answered, %d at a time", len(answered), lines, most)
+	if most := log.most.Load(); len(responded) != lines || most > 2*limit {
+		t.Errorf("%d of %d answered, %d at a time", len(responded), lines, most)
 	}
 }
 

@@ -174,13 +174,13 @@ func TestTooLargeBodyGetsAResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	answers := bufio.NewReader(conn)
+	responses := bufio.NewReader(conn)
 	for range 2 {
 		big := strings.Repeat("x", 20<<20)
 		if _, err := fmt.Fprintf(conn, "POST /v1/runs/r/events HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(big), big); err != nil {
 			t.Fatal(err)
 		}
-		resp, err := http.ReadResponse(answers, nil)
+		resp, err := http.ReadResponse(responses, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -115,13 +115,13 @@ func TestDecisionNamesTheInterruptedRun(t *testing.T) {
 		rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", resumeIn("a:t", resume))
 		h.has(rejected, "interruptStatus", `"replaced"`, "byRunId", `"a:second"`, "toolCallId", "")
 	}
-	for i, asker := range []string{`"second"`, `"a:second"`} {
-		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), turnIn("a:t", approved+askedBy(asker), turnFails))
+	for i, interrupted := range []string{`"second"`, `"a:second"`} {
+		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), turnIn("a:t", approved+askedBy(interrupted), turnFails))
 	}
-	answer := `{"runId":"a:answer",` + resumeIn("a:t", approved+askedBy(`"a:second"`))[1:]
-	h.must(201, "POST", "/v1/runs", answer)
+	decision := `{"runId":"a:answer",` + resumeIn("a:t", approved+askedBy(`"a:second"`))[1:]
+	h.must(201, "POST", "/v1/runs", decision)
 	h.must(200, "POST", "/v1/runs/a:answer/events", interruptAbout("q", "c"))
-	h.must(200, "POST", "/v1/runs", answer) // the request is repeated
+	h.must(200, "POST", "/v1/runs", decision) // the request is repeated
 }
 
 func TestOpenTurnCannotReplaceWhatIsApproved(t *testing.T) {
@@ -205,11 +205,11 @@ type overtakenReader struct {
 	after func()
 }
 
-func (r overtakenReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+func (r overtakenReader) ReviewDecisions(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	defer r.after()
-	return r.Reader.ReviewAnswers(ctx, thread, run, started, admit)
+	return r.Reader.ReviewDecisions(ctx, thread, run, started, admit)
 }
 
 func TestTurnBetweenReviewAndProposal(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event/accesskey"
 )
 
-// branchAnswer is the transcript of a branch.
-type branchAnswer struct {
+// branchResponse is the transcript of a branch.
+type branchResponse struct {
 	Messages     []struct{ ID string }
 	RunIDs       []string
 	MissingRunID string
@@ -28,7 +28,7 @@ func TestBranches(t *testing.T) {
 	}
 	check := func(path, messages, runs, missing string) {
 		t.Helper()
-		got := decodeResponse[branchAnswer](t, h.must(200, "GET", path, ""))
+		got := decodeResponse[branchResponse](t, h.must(200, "GET", path, ""))
 		var ids []string
 		for _, m := range got.Messages {
 			ids = append(ids, m.ID)
@@ -103,7 +103,7 @@ func TestATicketBeginsAndReadsABranch(t *testing.T) {
 		t.Errorf("the run is not its own parent: %s", r)
 	}
 	path := "/v1/runs/" + id + "/transcript?scope=branch"
-	if got := decodeResponse[branchAnswer](t, h.must(200, "GET", path, "", user...)); len(got.RunIDs) != 1 {
+	if got := decodeResponse[branchResponse](t, h.must(200, "GET", path, "", user...)); len(got.RunIDs) != 1 {
 		t.Errorf("the new branch: %+v", got)
 	}
 	onlyRun := with(`[{"may":["read"],"run":"` + id + `"}]`)

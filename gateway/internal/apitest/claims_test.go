@@ -206,8 +206,8 @@ func TestAgentsAndLimits(t *testing.T) {
 	h.end("a:1", raisesInterrupt)
 	h.has(h.get("/v1/changes"), "changes.@reverse.0.change", `"ready"`, "changes.@reverse.0.runId", `"a:2"`)
 	h.must(200, "POST", "/v1/runs/a:2/lease", `{"holder":"x","agent":"n"}`)
-	answer := h.must(201, "POST", "/v1/runs", `{"threadId":"a:1","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`)
-	h.has(answer, "agent", `"n"`, "limit", `{"key":"k","max":1}`, "wait.for", `"limit"`)
+	resuming := h.must(201, "POST", "/v1/runs", `{"threadId":"a:1","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`)
+	h.has(resuming, "agent", `"n"`, "limit", `{"key":"k","max":1}`, "wait.for", `"limit"`)
 }
 
 func TestClaimsGetOnlyRunsThatAskForAHost(t *testing.T) {

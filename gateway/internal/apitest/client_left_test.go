@@ -39,7 +39,7 @@ func (h *harness) raw() (conn net.Conn, roundTrip func(request string) string) {
 		h.t.Fatal(err)
 	}
 	cleanup(h.t, func() { conn.Close() })
-	answers := bufio.NewReader(conn)
+	responses := bufio.NewReader(conn)
 	return conn, func(request string) string {
 		h.t.Helper()
 		if err := conn.SetDeadline(time.Now().Add(await.Limit)); err != nil {
@@ -48,7 +48,7 @@ func (h *harness) raw() (conn net.Conn, roundTrip func(request string) string) {
 		if _, err := io.WriteString(conn, request); err != nil {
 			h.t.Fatal(err)
 		}
-		resp, err := http.ReadResponse(answers, nil)
+		resp, err := http.ReadResponse(responses, nil)
 		if err != nil {
 			h.t.Fatal(err)
 		}

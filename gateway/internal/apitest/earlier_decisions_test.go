@@ -18,7 +18,7 @@ func havingSeen(count string) string { return `,"metadata":{"runlog.seenDecision
 func TestInterruptListsItsEarlierDecisions(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", asking("Refund?", "", "")))
+	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", raising("Refund?", "", "")))
 	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", approved, turnFails))
 	h.must(200, "POST", "/v1/runs/other/events", turnIn("t", "", turnFails))
 	h.must(201, "POST", "/v1/runs", `{"runId":"stopped","agent":"a",`+resumeIn("t", `"status":"cancelled"`)[1:])
@@ -35,7 +35,7 @@ func TestInterruptListsItsEarlierDecisions(t *testing.T) {
 	lists("resolved", `"denied"`)
 
 	// A new interrupt with the id has no past.
-	h.must(200, "POST", "/v1/runs/again/events", turnIn("t", "", asking("Another?", "", "")))
+	h.must(200, "POST", "/v1/runs/again/events", turnIn("t", "", raising("Another?", "", "")))
 	h.has(h.get("/v1/threads/t"), "interrupts.0.earlierDecisions", "")
 }
 
@@ -44,8 +44,8 @@ func TestOlderInterruptsKeepTheirEarlierDecisions(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for _, id := range []string{"a", "b", "c"} {
-		asks := strings.Replace(asking("Refund?", "", ""), `"q"`, strconv.Quote(id), 1)
-		h.must(200, "POST", "/v1/runs/asks-"+id+"/events", turnIn("t", "", asks))
+		raises := strings.Replace(raising("Refund?", "", ""), `"q"`, strconv.Quote(id), 1)
+		h.must(200, "POST", "/v1/runs/asks-"+id+"/events", turnIn("t", "", raises))
 		fails := strings.Replace(turnIn("t", approved, turnFails), `"q"`, strconv.Quote(id), 1)
 		h.must(200, "POST", "/v1/runs/pays-"+id+"/events", fails)
 	}
@@ -64,7 +64,7 @@ func TestVerdictsOfPayloads(t *testing.T) {
 		{`{"decisions":[{"type":"approve"},{"type":"edit"}]}`, `"approved"`}, {`{"decisions":[{"type":"approve"},{"type":"reject"}]}`, `"mixed"`},
 	} {
 		thread := fmt.Sprint("t", n)
-		h.must(200, "POST", "/v1/runs/"+thread+"/events", turnIn(thread, "", asking("Refund?", "", "")))
+		h.must(200, "POST", "/v1/runs/"+thread+"/events", turnIn(thread, "", raising("Refund?", "", "")))
 		h.must(201, "POST", "/v1/runs", resumeIn(thread, `"status":"resolved","payload":`+c[0]))
 		h.has(h.get("/v1/threads/"+thread), "interrupts.0.verdict", c[1])
 	}

@@ -32,13 +32,13 @@ func (h *harness) play(thread, script string, as ...string) {
 		id, parent := thread+words[0], ""
 		var resume, events []string
 		for _, word := range words[1:] {
-			switch question, payload, _ := strings.Cut(word, "="); {
+			switch interrupt, payload, _ := strings.Cut(word, "="); {
 			case word[0] == '<':
 				parent = fmt.Sprintf(`,"parentRunId":%q`, thread+word[1:])
 			case payload == "no":
-				resume = append(resume, fmt.Sprintf(`{"interruptId":%q,"status":"cancelled"}`, question))
-			case question != "" && payload != "":
-				resume = append(resume, fmt.Sprintf(`{"interruptId":%q,"status":"resolved","payload":%s}`, question, payload))
+				resume = append(resume, fmt.Sprintf(`{"interruptId":%q,"status":"cancelled"}`, interrupt))
+			case interrupt != "" && payload != "":
+				resume = append(resume, fmt.Sprintf(`{"interruptId":%q,"status":"resolved","payload":%s}`, interrupt, payload))
 			default:
 				events = append(events, eventsOfWord(word)...)
 			}
@@ -330,11 +330,11 @@ func TestEarlierStepsPayOnce(t *testing.T) {
 		script := pick("", "z call:c +@c =@c done\n") + awaitingPayApproval
 		h.play(thread, script)
 		var first event.RunID // the run that has begun the tool
-		var firstAnswer string
+		var firstDecision string
 		var paid bool
 		for n := range 6 {
-			id, answer := fmt.Sprint("r", n), pick("ok=1", "ok=1", "ok=2", "ok=no", "")
-			line := id + " " + pick("", "<a") + " " + answer
+			id, decision := fmt.Sprint("r", n), pick("ok=1", "ok=1", "ok=2", "ok=no", "")
+			line := id + " " + pick("", "<a") + " " + decision
 			h.play(thread, line)
 			steps, words := h.earlierSteps(thread+id), "+@c "+pick("", "", "!@c", "=@c")
 			found := describeSteps(thread, steps)
@@ -342,16 +342,16 @@ func TestEarlierStepsPayOnce(t *testing.T) {
 			switch {
 			case first != "" && (len(steps) != 1 || steps[0].RunID != first), first == "" && len(steps) > 0:
 				t.Fatalf("wrong key: %s\n%s", found, script+line)
-			case paid != strings.Contains(found, "=@c"), first != "" && !finished && answer != firstAnswer:
+			case paid != strings.Contains(found, "=@c"), first != "" && !finished && decision != firstDecision:
 				t.Fatalf("wrong outcome: %s\n%s", found, script+line)
-			case answer == "" || answer == "ok=no":
+			case decision == "" || decision == "ok=no":
 				words = ""
 			case paid:
 				words = "+@c ^@c"
 			case finished:
 				words = "+@c ~@c"
 			case first == "":
-				first, firstAnswer = event.RunID(thread+id), answer
+				first, firstDecision = event.RunID(thread+id), decision
 			}
 			paid = paid || strings.Contains(words, "=")
 			words += " " + pick("fail", "cancel")

@@ -231,11 +231,11 @@ func TestExpiredInterruptEndsItsCall(t *testing.T) {
 func TestDeletingTheEvidenceOfAChildEndsItsCall(t *testing.T) {
 	t.Parallel()
 	h, child := calledWith(t, "")
-	const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
-	h.end(child, asks)
-	for _, answer := range [][2]string{{"failed", agentFailed}, {"again", asks}} {
-		h.must(201, "POST", "/v1/runs", `{"runId":"`+answer[0]+`","threadId":"`+string(childrun.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
-		h.must(200, "POST", "/v1/runs/"+answer[0]+"/events", answer[1])
+	const raises = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`
+	h.end(child, raises)
+	for _, decision := range [][2]string{{"failed", agentFailed}, {"again", raises}} {
+		h.must(201, "POST", "/v1/runs", `{"runId":"`+decision[0]+`","threadId":"`+string(childrun.CallOf("x").Thread("t"))+`",`+resumesQ+"}")
+		h.must(200, "POST", "/v1/runs/"+decision[0]+"/events", decision[1])
 	}
 	h.claimOne("")
 	h.has(h.host(200, 2, "a/calls", callX), "calls.0.ended", "false")

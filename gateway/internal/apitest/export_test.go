@@ -39,13 +39,13 @@ func TestMarkdownHasAnInterruptWithoutACall(t *testing.T) {
 			t.Errorf("%s: got\n%s\nwant\n%s", path, got, want)
 		}
 	}
-	const question = "\n'''\n## Refund?\n'''\n"
-	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", asking("## Refund?", "", "")), admin...)
-	has("/v1/threads/t/markdown", "# Thread 't'\n\n## Interrupt 'q' (waits for a decision)\n"+question, admin)
+	const message = "\n'''\n## Refund?\n'''\n"
+	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", raising("## Refund?", "", "")), admin...)
+	has("/v1/threads/t/markdown", "# Thread 't'\n\n## Interrupt 'q' (waits for a decision)\n"+message, admin)
 
 	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", `"status":"resolved","payload":true`, turnFails), admin...)
 	h.must(200, "POST", "/v1/runs/denies/events", turnIn("t", `"status":"resolved","payload":false`, turnEnds), admin...)
-	const decided = "\n## Interrupt 'q' (resolved)\n" + question +
+	const decided = "\n## Interrupt 'q' (resolved)\n" + message +
 		"\nApproved before, and that run failed. A host had begun run 'pays'.\n\n'''\ntrue\n'''\n" +
 		"\nDenied in run 'denies'.\n\n'''\nfalse\n'''\n"
 	has("/v1/threads/t/markdown", "# Thread 't'\n"+decided+"\n## This turn failed\n\nThe error of run 'pays':\n\n'''\nm\n'''\n", admin)

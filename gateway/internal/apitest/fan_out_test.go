@@ -200,8 +200,8 @@ func testDeliverToASlowReader(t *testing.T, h *harness) {
 	h.append("r", finished())
 	fast.event()
 	fast.end()
-	answers := bufio.NewReader(slow)
-	resp, err := http.ReadResponse(answers, nil)
+	responses := bufio.NewReader(slow)
+	resp, err := http.ReadResponse(responses, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func testDeliverToASlowReader(t *testing.T, h *harness) {
 	}
 	s.end()
 	fmt.Fprint(slow, "GET /v1/runs/r HTTP/1.1\r\nHost: x\r\n\r\n")
-	if resp, err = http.ReadResponse(answers, nil); err != nil || resp.StatusCode != http.StatusOK {
+	if resp, err = http.ReadResponse(responses, nil); err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("the next request: %v, %v", resp, err)
 	}
 }

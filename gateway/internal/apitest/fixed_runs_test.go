@@ -90,11 +90,11 @@ func TestResumesAndRetriesKeepTheirValues(t *testing.T) {
 	h.claim(`,"agent":"billing"`, backend...)
 	h.write("acme:a", raisesInterrupt, backend)
 
-	answer := strings.TrimSuffix(resumeIn("acme:t", `"status":"resolved"`), "}")
-	h.problem(403, "forbidden", "POST", "/v1/runs", answer+`,"agent":"payments"}`, page...)
-	h.has(h.problem(403, "forbidden", "POST", "/v1/runs", answer+`,"agent":"payments"}`, free...), "member", `"agent"`)
+	decision := strings.TrimSuffix(resumeIn("acme:t", `"status":"resolved"`), "}")
+	h.problem(403, "forbidden", "POST", "/v1/runs", decision+`,"agent":"payments"}`, page...)
+	h.has(h.problem(403, "forbidden", "POST", "/v1/runs", decision+`,"agent":"payments"}`, free...), "member", `"agent"`)
 	for _, fields := range []string{`,"agent":"support"`, `,"agent":"billing"`, ""} {
-		r := h.must(201, "POST", "/v1/runs", answer+fields+"}", page...)
+		r := h.must(201, "POST", "/v1/runs", decision+fields+"}", page...)
 		h.has(r, "agent", `"billing"`, "limit.key", `"bank"`, "metadata", `{"plan":"pro","secret":1}`)
 		id := r.json(t, "runId").(string)
 		if fields != "" {

@@ -21,7 +21,7 @@ func TestForbiddenIsUnknown(t *testing.T) {
 	h.must(204, "DELETE", "/v1/runs/acme:deleted", "", operator...)
 
 	as := []string{"Authorization", "Bearer " + ticketOf(t, root, `[{"may":["read","write","create","delete"],"thread":"acme:42"}]`)}
-	ask := func(method, path, body string, headers ...string) (r httpResponse, questions int64) {
+	ask := func(method, path, body string, headers ...string) (r httpResponse, reads int64) {
 		before := h.node.readIndexes.Load()
 		r = h.do(method, path, body, append(headers, as...)...)
 		return r, h.node.readIndexes.Load() - before
@@ -42,10 +42,10 @@ func TestForbiddenIsUnknown(t *testing.T) {
 			t.Errorf("%s %s of an unknown run: %s after %d questions", c.method, c.below, unknown, work)
 		}
 		for _, id := range []string{"acme:other", "acme:deleted", "globex:x"} {
-			r, questions := ask(c.method, "/v1/runs/"+id+c.below, c.body, c.headers...)
+			r, reads := ask(c.method, "/v1/runs/"+id+c.below, c.body, c.headers...)
 			r.header.Del("Date")
-			if r.String() != unknown.String() || questions != work || !maps.EqualFunc(r.header, unknown.header, func(a, b []string) bool { return len(a) == len(b) && a[0] == b[0] }) {
-				t.Errorf("%s %s of %s: %s %v after %d questions, but for an unknown run %s %v after %d", c.method, c.below, id, r, r.header, questions, unknown, unknown.header, work)
+			if r.String() != unknown.String() || reads != work || !maps.EqualFunc(r.header, unknown.header, func(a, b []string) bool { return len(a) == len(b) && a[0] == b[0] }) {
+				t.Errorf("%s %s of %s: %s %v after %d questions, but for an unknown run %s %v after %d", c.method, c.below, id, r, r.header, reads, unknown, unknown.header, work)
 			}
 		}
 	}

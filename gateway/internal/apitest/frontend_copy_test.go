@@ -103,8 +103,8 @@ func changeThread(h *harness, random *rand.Rand, thread, next, other string, ste
 	var r httpResponse
 	switch n := random.IntN(20); {
 	case n < 6:
-		place := []string{"", "", enqueue, enqueue, enqueue, `,"newBranch":true`, `,"parentRunId":"` + other + `"`, fmt.Sprintf(`,"parentRunId":"%s%d"`, thread, step/2)}
-		r = h.do("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,"input":{"messages":[{"id":%[1]q,"role":"user","content":"hi"}]}%[3]s}`, next, thread, place[random.IntN(len(place))]))
+		position := []string{"", "", enqueue, enqueue, enqueue, `,"newBranch":true`, `,"parentRunId":"` + other + `"`, fmt.Sprintf(`,"parentRunId":"%s%d"`, thread, step/2)}
+		r = h.do("POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,"input":{"messages":[{"id":%[1]q,"role":"user","content":"hi"}]}%[3]s}`, next, thread, position[random.IntN(len(position))]))
 	case n < 8:
 		r = h.do("POST", path+"/retry", "")
 	case n == 8:

@@ -71,15 +71,15 @@ func TestInterruptExpectsAnApproval(t *testing.T) {
 		n++
 		thread := fmt.Sprint("t", n)
 		h.must(200, "POST", "/v1/runs/"+thread+"/events", refundInterrupt(thread, `,"metadata":{"runlog.expects":"approval"}`))
-		answer := resumeIn(thread, resume)
+		body := resumeIn(thread, resume)
 		if fits {
-			h.must(201, "POST", "/v1/runs", answer)
+			h.must(201, "POST", "/v1/runs", body)
 			continue
 		}
-		started := `{"type":"RUN_STARTED",` + answer[1:]
+		started := `{"type":"RUN_STARTED",` + body[1:]
 		for _, way := range []struct{ method, path, body string }{
-			{"POST", "/v1/runs", answer},
-			{"POST", "/v1/runs", `{"onBusy":"enqueue","grammar":"lenient",` + answer[1:]},
+			{"POST", "/v1/runs", body},
+			{"POST", "/v1/runs", `{"onBusy":"enqueue","grammar":"lenient",` + body[1:]},
 			{"POST", "/v1/runs/answer/events", started},
 			{"PUT", "/v1/stream/runs/answer", "[" + started + "]"},
 		} {

@@ -14,9 +14,9 @@ import (
 func TestScriptPackage(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	answer := h.must(200, "GET", "/js/client.tgz", "")
+	response := h.must(200, "GET", "/js/client.tgz", "")
 	files := map[string][]byte{}
-	unzipped, err := gzip.NewReader(bytes.NewReader(answer.body))
+	unzipped, err := gzip.NewReader(bytes.NewReader(response.body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestScriptPackage(t *testing.T) {
 			}
 		}
 	}
-	if h.must(304, "GET", "/js/client.tgz", "", "If-None-Match", answer.header.Get("ETag")); len(files) < 10 {
+	if h.must(304, "GET", "/js/client.tgz", "", "If-None-Match", response.header.Get("ETag")); len(files) < 10 {
 		t.Errorf("the package has only %d files", len(files))
 	}
 }

@@ -62,8 +62,8 @@ func memoryStats() (stats runtime.MemStats) {
 func TestLargeValuesHaveABudget(t *testing.T) {
 	tier.Large(t)
 	h := start(t, func(c *gateway.Config) { c.ReadWait = 100 * time.Millisecond })
-	budget := flow.NewAnswerBudget(1 << 20)
-	resourceOf[*tail.API](h.gw).Folds.Answers = budget
+	budget := flow.NewResponseBudget(1 << 20)
+	resourceOf[*tail.API](h.gw).Folds.Responses = budget
 	h.large("long", 2)
 	h.append("long", finished())
 	h.run("steps", `{"type":"RAW","source":"runlog.record","event":{"step":"s#1","value":"`+strings.Repeat("x", largeBytes)+`"}}`)

@@ -51,7 +51,7 @@ func TestTimesThatCannotBeMeantAreRejected(t *testing.T) {
 func TestAnInterruptThatWouldNeverExpireIsRejected(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	asking := func(terms string) string {
+	raising := func(terms string) string {
 		return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"p","reason":"r"},{"id":"q","reason":"r",` + terms + `}]}}`
 	}
 	h.must(201, "POST", "/v1/runs", `{"runId":"r"}`)
@@ -59,16 +59,16 @@ func TestAnInterruptThatWouldNeverExpireIsRejected(t *testing.T) {
 		`"expiresAt":"31.01.2020"`, `"expiresAt":"Fri, 31 Jan 2020 14:00:00 GMT"`, `"expiresAt":"1580479200000"`, `"expiresAt":1580479200000`,
 		`"expiresAt":"31012020"`, `"expiresAt":"2020-31-01"`, `"expiresAt":"2020-01-31T99:00Z"`, `"expires_at":"2020-01-31"`, `"expiresIn":60`,
 	} {
-		h.problem(422, "invalid_event", "POST", "/v1/runs/r/events", asking(terms))
-		if r := h.do("POST", "/v1/stream/runs/r", asking(terms), asJSON...); !strings.Contains(string(r.body), "expiresAt") {
+		h.problem(422, "invalid_event", "POST", "/v1/runs/r/events", raising(terms))
+		if r := h.do("POST", "/v1/stream/runs/r", raising(terms), asJSON...); !strings.Contains(string(r.body), "expiresAt") {
 			t.Errorf("a stream with %s: %s", terms, r)
 		}
-		if r := h.do("POST", "/v1/runs/r/replay", startIn("r")+"\n"+asking(terms)); !strings.Contains(string(r.body), "expiresAt") {
+		if r := h.do("POST", "/v1/runs/r/replay", startIn("r")+"\n"+raising(terms)); !strings.Contains(string(r.body), "expiresAt") {
 			t.Errorf("a replay with %s: %s", terms, r)
 		}
 	}
 	h.has(h.get("/v1/runs/r"), "status", `"running"`)
 	for i, terms := range []string{`"expiresAt":null`, `"expiresAt":""`, `"expiresAt":"2020-01-31"`, `"expiresAt":"2020-01-31 14:00:00.123456+01:00"`} {
-		h.must(200, "POST", fmt.Sprintf("/v1/runs/ok%d/events", i), startIn(fmt.Sprint("t", i))+"\n"+asking(terms))
+		h.must(200, "POST", fmt.Sprintf("/v1/runs/ok%d/events", i), startIn(fmt.Sprint("t", i))+"\n"+raising(terms))
 	}
 }

@@ -230,10 +230,10 @@ func (n *testNode) WaitApplied(ctx context.Context, index uint64) error {
 // oneByOne is an [Appender] that proposes one append after the other.
 type oneByOne struct{ gateway.Log }
 
-func (l oneByOne) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.Answer)) {
+func (l oneByOne) AppendAll(ctx context.Context, appends []*command.Append, onResults func([]raftlog.AppendResult)) {
 	for i, a := range appends {
 		r, err := l.Propose(ctx, a)
-		onResults([]raftlog.Answer{{At: i, Result: r, Err: err}})
+		onResults([]raftlog.AppendResult{{At: i, Result: r, Err: err}})
 	}
 }
 

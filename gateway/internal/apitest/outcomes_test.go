@@ -137,8 +137,8 @@ func TestListedReviewShowsTheCallThatHasRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	const review = `{"action_requests":[{"name":"mail","args":{}},{"name":"refund","args":{}}],"review_configs":[]}`
-	asks := fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","message":%q}]}}`, review)
-	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", callOf("d", "mail", "{}"), callOf("c", "refund", "{}"), asks))
+	raises := fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","message":%q}]}}`, review)
+	h.must(200, "POST", "/v1/runs/asks/events", turnIn("t", "", callOf("d", "mail", "{}"), callOf("c", "refund", "{}"), raises))
 	const decisions = `"status":"resolved","payload":{"decisions":[{"type":"reject"},{"type":"approve"}]}`
 	h.must(200, "POST", "/v1/runs/pays/events", turnIn("t", decisions, callResult, turnFails))
 	h.has(h.get("/v1/interrupts?outcomes=true"), "interrupts.0.callOutcome", `"succeeded"`)

@@ -80,11 +80,11 @@ func TestPromptSearchesAnEndedRunOnce(t *testing.T) {
 	t.Parallel()
 	var reader searchCounter
 	h := start(t, func(c *gateway.Config) { reader.Reader, c.Reader = c.Reader, &reader })
-	check := func(query string, searches int32, answers int) {
+	check := func(query string, searches int32, replies int) {
 		t.Helper()
 		got := string(h.must(200, "GET", promptPath+query+"&model=m", "").body)
-		if n := reader.searches.Swap(0); n != searches || strings.Count(got, `"reasoning":"own-`) != answers {
-			t.Errorf("%s: %d searches, want %d, and %d answers in %.500s", query, n, searches, answers, got)
+		if n := reader.searches.Swap(0); n != searches || strings.Count(got, `"reasoning":"own-`) != replies {
+			t.Errorf("%s: %d searches, want %d, and %d answers in %.500s", query, n, searches, replies, got)
 		}
 	}
 	unseen := stepRecord("tool#1/model:x#1", chatValue("a-1-3", `"own-unseen"`))
@@ -156,10 +156,10 @@ func TestAttachmentsOfAPrompt(t *testing.T) {
 	const mark, image = "0123456789abcdef", `{"type":"image","source":{"type":"data","mimeType":"image/png","value":%q}}`
 	photo := strings.Repeat("AAAA", 2000)
 	h.append("r", userMessageIn("u", fmt.Sprintf("["+image+","+image+"]", photo, strings.Repeat("BBB_", 2000))))
-	place := sha256.Sum256([]byte("u"))
+	digest := sha256.Sum256([]byte("u"))
 	for _, format := range []string{"openai", "responses", "anthropic", "gemini"} {
 		path := promptPath + "r&attachmentMark=" + mark + "&format=" + format
-		for query, second := range map[string]string{"": "BBB/BBB/", fmt.Sprintf("&leftOut=%x.1", place[:4]): "could not be read"} {
+		for query, second := range map[string]string{"": "BBB/BBB/", fmt.Sprintf("&leftOut=%x.1", digest[:4]): "could not be read"} {
 			if got := string(h.must(200, "GET", path+query, "").body); !strings.Contains(got, mark+attachment.Digest([]byte(photo))) || !strings.Contains(got, second) {
 				t.Errorf("%s%s: %.500s", format, query, got)
 			}
@@ -195,10 +195,10 @@ func TestAShortenedPromptRestoresNoThinking(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, command.LevelLifetimes)
 	h := serve(t, n)
-	answer := `{"format":"anthropic","model":"m","messageId":"b-1-1","body":{"content":[` +
+	reply := `{"format":"anthropic","model":"m","messageId":"b-1-1","body":{"content":[` +
 		`{"type":"thinking","thinking":"hm","signature":"SIGNED"},{"type":"text","text":"Hi","note":"OWN"}]}}`
 	h.append("a", userMessageIn("a", `"`+strings.Repeat("long ", 1000)+`"`), finished())
-	h.append("b", userMessageIn("b", `"Q"`), said("b-1-1-1", "Hi"), stepRecord("model:x#1", answer), finished())
+	h.append("b", userMessageIn("b", `"Q"`), said("b-1-1-1", "Hi"), stepRecord("model:x#1", reply), finished())
 	h.append("older", userMessageIn("c", `"Q"`))
 	n.commit(command.RaiseLevel{Level: command.LevelConversations})
 	h.append("newer", userMessageIn("d", `"Q"`))

@@ -38,11 +38,11 @@ func TestFirstReleaseResponses(t *testing.T) {
 	if r := n.Retention(); r.MaxRuns == nil || *r.MaxRuns != 1000 || r.MaxAgeMs == nil || *r.MaxAgeMs != 3153600000000 {
 		t.Errorf("retention %+v", r)
 	}
-	answers, err := txtar.ParseFile(filepath.Join("testdata", "first-release.txtar"))
+	responses, err := txtar.ParseFile(filepath.Join("testdata", "first-release.txtar"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range answers.Files {
+	for _, want := range responses.Files {
 		status, path, _ := strings.Cut(want.Name, " ")
 		if strings.HasSuffix(path, "/state") {
 			path += "?scope=run" // the default of the first release
@@ -60,7 +60,7 @@ func TestFirstReleaseResponses(t *testing.T) {
 			t.Errorf("%s: got %d %s\nwant %s %s", path, r.status, got, status, want.Data)
 		}
 	}
-	if len(answers.Files) == 0 {
+	if len(responses.Files) == 0 {
 		t.Error("there are no answers to compare with")
 	}
 }

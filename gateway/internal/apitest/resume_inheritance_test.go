@@ -9,11 +9,11 @@ import (
 	"github.com/runlog/runlog/event/accesskey"
 )
 
-// askWith plays a run with these options that ends with the interrupt q.
-func (h *harness) askWith(thread, options string, headers ...string) {
+// raiseWith plays a run with these options that ends with the interrupt q.
+func (h *harness) raiseWith(thread, options string, headers ...string) {
 	h.t.Helper()
 	h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"%s-asks","threadId":%[1]q,%s}`, thread, options), headers...)
-	h.must(200, "POST", "/v1/runs/"+thread+"-asks/events", asking("m", "", ""), headers...)
+	h.must(200, "POST", "/v1/runs/"+thread+"-asks/events", raising("m", "", ""), headers...)
 }
 
 func approvalWith(thread, options string) string {
@@ -42,7 +42,7 @@ func TestResumedRunInherits(t *testing.T) {
 		"writer":   {own, asRoot, `{"n":12345678901234567890,"dry\u0052un":false,"by":"staff"}`, "-1", "5000"},
 		"cleaner":  {own, asCleaner, `{"by":"staff","dryRun":true,"n":12345678901234567890}`, "3600000", "60000"},
 	} {
-		h.askWith(thread, first, asRoot...)
+		h.raiseWith(thread, first, asRoot...)
 		created := h.must(201, "POST", "/v1/runs", approvalWith(thread, c.options), c.headers...)
 		h.has(created, "metadata", c.metadata, "retainMs", c.retainMs, "timeoutMs", c.timeout)
 		if hasBegun := strings.Contains(string(created.body), "timeoutAt"); hasBegun != (thread == "recorded") {
@@ -55,7 +55,7 @@ func TestResumeByAppendInherits(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	for _, thread := range []string{"new", "empty"} {
-		h.askWith(thread, `"retainMs":3600000,"metadata":{"dryRun":true}`)
+		h.raiseWith(thread, `"retainMs":3600000,"metadata":{"dryRun":true}`)
 		if thread == "empty" {
 			h.must(201, "POST", "/v1/runs", `{"runId":"empty-resumes","threadId":"empty","started":false}`)
 		}
@@ -70,7 +70,7 @@ func TestResumeOfSeveralRunsInheritsFromEach(t *testing.T) {
 	h := start(t)
 	h.must(201, "POST", "/v1/runs", `{"runId":"first","threadId":"t","metadata":{"turn":1}}`)
 	h.must(200, "POST", "/v1/runs/first/events", interruptAbout("p", "c"))
-	h.askWith("t", `"retainMs":3600000,"metadata":{"dryRun":true,"turn":2}`)
+	h.raiseWith("t", `"retainMs":3600000,"metadata":{"dryRun":true,"turn":2}`)
 	both := fmt.Sprintf(`{"threadId":"t","input":{"resume":[{"interruptId":"p",%s},{"interruptId":"q",%[1]s}]}}`, approved)
 	h.has(h.must(201, "POST", "/v1/runs", both), "metadata", `{"dryRun":true,"turn":1}`, "retainMs", "3600000")
 }
@@ -79,7 +79,7 @@ func TestInheritedMetadataHasTheUsualLimit(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	half := strings.Repeat("x", event.MaxMetadataBytes/2)
-	h.askWith("t", fmt.Sprintf(`"metadata":{"a":%q}`, half))
+	h.raiseWith("t", fmt.Sprintf(`"metadata":{"a":%q}`, half))
 	h.problem(413, "too_large", "POST", "/v1/runs", approvalWith("t", fmt.Sprintf(`"metadata":{"b":%q},`, half)))
 	h.must(201, "POST", "/v1/runs", approvalWith("t", fmt.Sprintf(`"metadata":{"a":%q},`, half)))
 }

@@ -245,8 +245,8 @@ func TestRetryRepeatsADecisionThatAnUnseenMessageHasDismissed(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.must(200, "POST", "/v1/runs/asks/events", refundInterrupt("t", ""))
-	question := gjson.GetBytes(h.get("/v1/interrupts").body, "interrupts.0.interruptId").Raw
-	h.must(201, "POST", "/v1/runs", `{"runId":"a","threadId":"t","input":{"resume":[{"interruptId":`+question+`,"status":"resolved"}]}}`)
+	interrupt := gjson.GetBytes(h.get("/v1/interrupts").body, "interrupts.0.interruptId").Raw
+	h.must(201, "POST", "/v1/runs", `{"runId":"a","threadId":"t","input":{"resume":[{"interruptId":`+interrupt+`,"status":"resolved"}]}}`)
 	h.claim("")
 	h.enqueue("b", "t", enqueue)
 	h.node.skip(1)

@@ -40,7 +40,7 @@ func TestOnlyOvertakenApprovalsNeedAFold(t *testing.T) {
 
 // withoutFoldSlots takes slots until none is left, and then calls f.
 func withoutFoldSlots(ctx context.Context, folds *flow.Folds, f func()) {
-	free, err := folds.Answer(ctx, func(context.Context) ([]byte, error) {
+	free, err := folds.BuildResponse(ctx, func(context.Context) ([]byte, error) {
 		withoutFoldSlots(ctx, folds, f)
 		return nil, nil
 	})

@@ -107,9 +107,9 @@ func TestManyReaders(t *testing.T) {
 func TestResponsesHaveABudget(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
-	h := start(t, func(c *gateway.Config) { c.ReadWait = time.Second })        // a request waits so long for memory
-	const size = 12 << 20                                                      // more than the buffers of the sockets
-	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(2 * size) // for one response. Another one is outside
+	h := start(t, func(c *gateway.Config) { c.ReadWait = time.Second })            // a request waits so long for memory
+	const size = 12 << 20                                                          // more than the buffers of the sockets
+	resourceOf[*tail.API](h.gw).Folds.Responses = flow.NewResponseBudget(2 * size) // for one response. Another one is outside
 	h.run("r")
 	pad := strings.Repeat("x", 1<<19)
 	h.append("r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`)
@@ -119,7 +119,7 @@ func TestResponsesHaveABudget(t *testing.T) {
 	var stuck []net.Conn
 	for _, path := range []string{"/v1/runs/r/transcript", "/v1/runs/r/events?join=snapshot"} {
 		stuck = append(stuck, h.stuck(path))
-		await.Until(h.t, "only the answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes()/size == int64(len(stuck)) })
+		await.Until(h.t, "only the answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Responses.Bytes()/size == int64(len(stuck)) })
 	}
 	for _, path := range []string{"/v1/runs/r/transcript", "/v1/runs/r/events?join=snapshot"} {
 		r := h.problem(429, "overloaded", "GET", path, "", "Accept", "text/event-stream")
@@ -131,9 +131,9 @@ func TestResponsesHaveABudget(t *testing.T) {
 	for _, c := range stuck {
 		c.Close()
 	}
-	await.Until(h.t, "no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() == 0 })
+	await.Until(h.t, "no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Responses.Bytes() == 0 })
 	h.must(200, "GET", "/v1/runs/r/transcript", "")
-	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(size / 2)
+	resourceOf[*tail.API](h.gw).Folds.Responses = flow.NewResponseBudget(size / 2)
 	h.must(200, "GET", "/v1/runs/r/transcript", "") // larger than the whole budget, but no other response uses it
 }
 

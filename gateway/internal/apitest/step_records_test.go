@@ -127,8 +127,8 @@ func TestNoRouteShowsStepRecords(t *testing.T) {
 					}
 					for _, accept := range []string{"application/json", "application/x-ndjson", "text/event-stream"} {
 						r := h.do(method, url+"?"+query, "", append([]string{"Accept", accept}, asReader...)...)
-						if answer := fmt.Sprint(r.header, r); strings.Contains(answer, "SECRET") {
-							t.Fatalf("%s %s?%s as %s: %.1000s", method, url, query, accept, answer)
+						if response := fmt.Sprint(r.header, r); strings.Contains(response, "SECRET") {
+							t.Fatalf("%s %s?%s as %s: %.1000s", method, url, query, accept, response)
 						}
 						if strings.Contains(string(r.body), hiddenRecord) {
 							shown[path] = true

@@ -266,7 +266,7 @@ func TestInterruptsOverHTTP(t *testing.T) {
 		}
 	}
 	status("pending")
-	answer := func(run string) httpResponse {
+	decide := func(run string) httpResponse {
 		return h.do("POST", "/v1/runs", `{"runId":"`+run+`","threadId":"t","input":{"resume":[{"interruptId":"i","status":"resolved","payload":true}]}}`)
 	}
 	var mu sync.Mutex
@@ -275,7 +275,7 @@ func TestInterruptsOverHTTP(t *testing.T) {
 	for i := range 4 {
 		tabs.Go(func() {
 			run := fmt.Sprintf("tab-%d", i)
-			r := answer(run)
+			r := decide(run)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -295,7 +295,7 @@ func TestInterruptsOverHTTP(t *testing.T) {
 	status("resolved")
 	h.append(created, `{"type":"RUN_ERROR","message":"gone"}`)
 	status("pending")
-	if r := answer("again"); r.status != 201 {
+	if r := decide("again"); r.status != 201 {
 		t.Error(r)
 	}
 	status("resolved")

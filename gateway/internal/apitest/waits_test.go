@@ -196,7 +196,7 @@ func TestCallEndsWithAResumingRunThatNoClaimGets(t *testing.T) {
 	)
 	thread := childrun.CallOf("x").Thread("t")
 	whole := fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":%q,"runId":"answer",%s},%s]`, thread, resume, end)
-	for _, answer := range []func(*harness){
+	for _, decide := range []func(*harness){
 		func(h *harness) {
 			h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"answer","threadId":%q,"holder":"h",%s}`, thread, resume))
 			h.end("answer", end)
@@ -207,7 +207,7 @@ func TestCallEndsWithAResumingRunThatNoClaimGets(t *testing.T) {
 		},
 	} {
 		h := withInterruptedChild(t)
-		answer(h)
+		decide(h)
 		h.has(h.claim(""), "runs.#.runId", `["a"]`)
 		h.has(h.host(200, 2, "a/calls", `{"calls":[{"key":"x"}]}`), "calls.0.runId", `"answer"`, "calls.0.value", "7")
 	}

@@ -65,11 +65,11 @@ type frontendFixture struct {
 	changing      []route
 
 	threads, runs []string
-	questions     map[string]question // by their ids
-	made          int                 // ids
+	interrupts    map[string]raisedInterrupt // by their ids
+	made          int                        // ids
 }
 
-type question struct {
+type raisedInterrupt struct {
 	thread, agent string
 	needsWrite    bool
 }
@@ -81,7 +81,7 @@ func newPageScene(t *testing.T, seed uint64) *frontendFixture {
 	root := accesskey.New()
 	s := &frontendFixture{
 		harness: start(t, secured(root)), Rand: rand.New(rand.NewPCG(seed, 0)), backend: bearer(root.Text()),
-		ticket: seed%4 != 3, fixed: seed%8 >= 4, questions: map[string]question{},
+		ticket: seed%4 != 3, fixed: seed%8 >= 4, interrupts: map[string]raisedInterrupt{},
 	}
 	object := []string{`"thread":"` + pageChat + `"`, `"prefix":"` + frontendPrefix + `"`}[min(seed%4, 1)]
 	grants := "[" + pageGrant(object, map[bool]string{true: freeSupport}[s.fixed]) + "]"
@@ -134,8 +134,8 @@ func (s *frontendFixture) begin(thread, agent string) string {
 
 // raiseInterrupt ends a claimed run with a new interrupt.
 func (s *frontendFixture) raiseInterrupt(run, thread, agent string) {
-	id, q := s.newID("q"), question{thread, agent, s.IntN(3) == 0}
-	s.questions[id] = q
+	id, q := s.newID("q"), raisedInterrupt{thread, agent, s.IntN(3) == 0}
+	s.interrupts[id] = q
 	terms := map[bool]string{true: `,"metadata":{"runlog.needs":"write"}`}[q.needsWrite]
 	s.write(run, strings.Replace(raisesInterrupt, `"id":"q"`, `"id":"`+id+`"`+terms, 1), s.backend)
 }
@@ -181,18 +181,18 @@ func (s *frontendFixture) serve() {
 
 // input returns the input of a run in a thread. It often decides on interrupts.
 func (s *frontendFixture) input(thread string) string {
-	var answers []string
-	for _, id := range slices.Sorted(maps.Keys(s.questions)) {
-		if q := s.questions[id]; q.thread == thread && s.IntN(3) == 0 {
-			answers = append(answers, `{"interruptId":"`+id+`",`+s.pick(`"status":"cancelled"`, `"status":"resolved","payload":true`)+`}`)
+	var decisions []string
+	for _, id := range slices.Sorted(maps.Keys(s.interrupts)) {
+		if q := s.interrupts[id]; q.thread == thread && s.IntN(3) == 0 {
+			decisions = append(decisions, `{"interruptId":"`+id+`",`+s.pick(`"status":"cancelled"`, `"status":"resolved","payload":true`)+`}`)
 		}
 	}
 	text := "hello"
 	if _, err := s.node.Run(s.t.Context(), event.RunID(thread)); err != nil && strings.HasPrefix(thread, pageChat+"/") {
 		text = "before the call"
 	}
-	answers = answers[max(0, len(answers)-1-s.IntN(2)):]
-	return fmt.Sprintf(`{"messages":[{"id":%q,"role":%q,"content":%q}],"resume":[%s]}`, s.newID("m"), s.pick("user", "system"), text, strings.Join(answers, ","))
+	decisions = decisions[max(0, len(decisions)-1-s.IntN(2)):]
+	return fmt.Sprintf(`{"messages":[{"id":%q,"role":%q,"content":%q}],"resume":[%s]}`, s.newID("m"), s.pick("user", "system"), text, strings.Join(decisions, ","))
 }
 
 // events returns what a host would write.
@@ -307,18 +307,18 @@ func (s *frontendFixture) checkRuns() {
 // faultOf says which rule a run of the frontend breaks, or returns "".
 func (s *frontendFixture) faultOf(run, events gjson.Result) string {
 	input, agent := events.Get("0.event.input"), run.Get("agent").Str
-	answers := input.Get("resume").Array()
-	for _, answer := range answers {
-		switch q, resolved := s.questions[answer.Get("interruptId").Str], answer.Get("status").Str == "resolved"; {
+	decisions := input.Get("resume").Array()
+	for _, decision := range decisions {
+		switch q, resolved := s.interrupts[decision.Get("interruptId").Str], decision.Get("status").Str == "resolved"; {
 		case resolved && q.needsWrite:
 			return "it answers a question that needs write"
 		case resolved && q.agent != agent:
 			return "it takes an answer to another agent"
 		}
 	}
-	continues := len(answers) > 0 || run.Get("retryOf").Exists() || run.Get("callerRunId").Exists()
+	continues := len(decisions) > 0 || run.Get("retryOf").Exists() || run.Get("callerRunId").Exists()
 	switch hosted := run.Get("epoch").Int() > 0; {
-	case len(answers) > 0 && s.questions[answers[0].Get("interruptId").Str].agent != agent:
+	case len(decisions) > 0 && s.interrupts[decisions[0].Get("interruptId").Str].agent != agent:
 		return "it has another agent than its question"
 	case run.Get("callerRunId").Exists() && agent != "reviewer":
 		return "it continues a call with another agent"
@@ -370,9 +370,9 @@ func TestFrontendCannotBringAnotherAgentToAChild(t *testing.T) {
 	h.claim(`,"agent":"echo"`, backend...)
 	h.write("acme:own", raisesInterrupt, backend)
 
-	answer := resumeIn(child, `"status":"cancelled"`)
+	decision := resumeIn(child, `"status":"cancelled"`)
 	for _, onBusy := range []string{"allow", "enqueue", "interrupt"} {
-		h.problem(403, "forbidden", "POST", "/v1/runs", `{"onBusy":"`+onBusy+`",`+answer[1:], page...)
+		h.problem(403, "forbidden", "POST", "/v1/runs", `{"onBusy":"`+onBusy+`",`+decision[1:], page...)
 	}
 
 	h.enqueue("acme:failed", child, `,"agent":"echo","onBusy":"allow"`, backend...)
@@ -401,13 +401,13 @@ func TestFrontendCannotDecideACall(t *testing.T) {
 	h.problem(403, "forbidden", "POST", "/v1/runs", `{"threadId":"`+child+`","onBusy":"enqueue","agent":"echo"}`, page...)
 	h.write(child, raisesInterrupt, backend)
 
-	answer := resumeIn(child, `"status":"cancelled"`)
-	begin := `{"type":"RUN_STARTED",` + answer[1:]
+	decision := resumeIn(child, `"status":"cancelled"`)
+	begin := `{"type":"RUN_STARTED",` + decision[1:]
 	h.problem(403, "forbidden", "PUT", "/v1/stream/runs/acme:forged", "["+begin+","+finished()+"]", page...)
-	h.problem(403, "forbidden", "POST", "/v1/runs", `{"agent":"echo",`+answer[1:], page...)
-	h.problem(403, "forbidden", "POST", "/v1/runs", `{"runId":"acme:own/1",`+answer[1:], scratch...)
+	h.problem(403, "forbidden", "POST", "/v1/runs", `{"agent":"echo",`+decision[1:], page...)
+	h.problem(403, "forbidden", "POST", "/v1/runs", `{"runId":"acme:own/1",`+decision[1:], scratch...)
 	h.problem(404, "run_not_found", "POST", "/v1/runs/acme:own%2F2/events", begin+finished(), scratch...)
 	h.must(201, "POST", "/v1/runs", `{"runId":"acme:own/3","threadId":"`+child+`","started":false}`, scratch...)
 	h.problem(403, "forbidden", "POST", "/v1/runs/acme:own%2F3/events", begin+finished(), scratch...)
-	h.has(h.must(201, "POST", "/v1/runs", answer, page...), "agent", `"reviewer"`, "callerRunId", `"acme:a"`)
+	h.has(h.must(201, "POST", "/v1/runs", decision, page...), "agent", `"reviewer"`, "callerRunId", `"acme:a"`)
 }

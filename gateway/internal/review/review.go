@@ -22,9 +22,9 @@ import (
 
 // Reader is the part of a node's own state that compares decisions with the history of their thread.
 type Reader interface {
-	// ReviewAnswers returns an *event.InterruptNotPending if another run has replaced a decided interrupt or its call.
+	// ReviewDecisions returns an *event.InterruptNotPending if another run has replaced a decided interrupt or its call.
 	// It reads events only inside a function that it passes to admit, which applies the node's memory budget.
-	ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+	ReviewDecisions(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 		admit func(ctx context.Context, fold func(context.Context) error) error) (event.Review, error)
 	// PrecedesApproval reports whether a later run of the thread has the approval of a call, and waits behind this open run.
 	PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error)
@@ -86,7 +86,7 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd command.Command) err
 		}
 		thread = cmp.Or(head.ThreadID, started.Header.ThreadID, event.ThreadID(run))
 	}
-	review, err := p.Reader.ReviewAnswers(ctx, thread, run, started, p.admit)
+	review, err := p.Reader.ReviewDecisions(ctx, thread, run, started, p.admit)
 	if err == nil {
 		started.Header.Dialogue.Review = review
 	}
@@ -95,8 +95,8 @@ func (p *Proposer) reviewDecisions(ctx context.Context, cmd command.Command) err
 
 // admit calls fold, a function that reads events, within the node's memory budget for such reads: see [flow.Folds].
 func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) error {
-	// Answer builds a response, and reserves its size until free is called. Here there is no response.
-	free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
+	// BuildResponse builds a response, and reserves its size until free is called. Here there is no response.
+	free, err := p.Folds.BuildResponse(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
 	if err == nil {
 		free()
 	}
@@ -143,7 +143,7 @@ func firstToReview(events []event.Event) *event.Event {
 // needsReview reports whether an event has a decision that lets a host act, or that says what its sender has seen. Other
 // decisions, such as a plain no, fit any call.
 func needsReview(e *event.Event) bool {
-	// Answers are the decisions that the event brings.
+	// Decisions are those that the event brings.
 	if d := e.Header.Dialogue; d == nil || len(d.Decisions) == 0 {
 		return false
 	}

@@ -26,16 +26,16 @@ func Check(h *History) []Anomaly {
 }
 
 type checker struct {
-	h      *History
-	log    []event.Record
-	places map[string][]event.Offset // the offsets of each event in the log
-	found  []Anomaly
+	h       *History
+	log     []event.Record
+	offsets map[string][]event.Offset // the offsets of each event in the log
+	found   []Anomaly
 }
 
 func newChecker(h *History) *checker {
-	c := &checker{h: h, log: h.Longest(), places: map[string][]event.Offset{}}
+	c := &checker{h: h, log: h.Longest(), offsets: map[string][]event.Offset{}}
 	for i, r := range c.log {
-		c.places[string(r.Raw)] = append(c.places[string(r.Raw)], event.Offset(i))
+		c.offsets[string(r.Raw)] = append(c.offsets[string(r.Raw)], event.Offset(i))
 	}
 	return c
 }
@@ -86,7 +86,7 @@ func (c *checker) records() {
 		ended = ended || last
 	}
 	for i, r := range c.log {
-		if first := c.places[string(r.Raw)][0]; first < event.Offset(i) {
+		if first := c.offsets[string(r.Raw)][0]; first < event.Offset(i) {
 			c.report(Duplicated, event.Offset(i), "also at %d: %s", first, r.Raw)
 		}
 	}
@@ -105,7 +105,7 @@ func (c *checker) appends() {
 		}
 		there := 0
 		for i, raw := range o.Events {
-			at := c.places[raw]
+			at := c.offsets[raw]
 			want := o.First + event.Offset(i)
 			if len(at) > 0 {
 				there++
@@ -133,32 +133,32 @@ func (c *checker) appends() {
 
 // written returns the offset of an append, if it is in the log.
 func (c *checker) written(o *Op) (event.Offset, bool) {
-	if o.Kind != Append || len(o.Events) == 0 || len(c.places[o.Events[0]]) == 0 {
+	if o.Kind != Append || len(o.Events) == 0 || len(c.offsets[o.Events[0]]) == 0 {
 		return 0, false
 	}
-	return c.places[o.Events[0]][0], true
+	return c.offsets[o.Events[0]][0], true
 }
 
 // order checks appends of all clients: one that started after another was acknowledged must come later in the
 // log.
 func (c *checker) order() {
-	type placed struct {
+	type positioned struct {
 		op *Op
 		at event.Offset
 	}
-	var called, returned []placed
+	var called, returned []positioned
 	for i := range c.h.Ops {
 		o := &c.h.Ops[i]
 		if at, ok := c.written(o); ok {
-			called = append(called, placed{o, at})
+			called = append(called, positioned{o, at})
 			if o.Outcome == Done {
-				returned = append(returned, placed{o, at})
+				returned = append(returned, positioned{o, at})
 			}
 		}
 	}
-	slices.SortFunc(called, func(a, b placed) int { return cmp.Compare(a.op.Call, b.op.Call) })
-	slices.SortFunc(returned, func(a, b placed) int { return cmp.Compare(a.op.Return, b.op.Return) })
-	var before *placed // the acknowledged append with the highest offset so far
+	slices.SortFunc(called, func(a, b positioned) int { return cmp.Compare(a.op.Call, b.op.Call) })
+	slices.SortFunc(returned, func(a, b positioned) int { return cmp.Compare(a.op.Return, b.op.Return) })
+	var before *positioned // the acknowledged append with the highest offset so far
 	for _, o := range called {
 		for len(returned) > 0 && returned[0].op.Return < o.op.Call {
 			if before == nil || returned[0].at > before.at {

@@ -86,7 +86,7 @@ func (m *model) checkGrants() {
 		if r.Agent != g.claim.Agent || !strings.HasPrefix(string(r.ThreadID), g.claim.Prefix) {
 			r.fail(m, "was given to %s, which claims agent %q under %q", g.claim.Holder, g.claim.Agent, g.claim.Prefix)
 		}
-		if g.dropped && !r.cancelled && !slices.Contains(r.lapsed, g.epoch) {
+		if g.dropped && !r.cancelled && !slices.Contains(r.expired, g.epoch) {
 			r.fail(m, "is missing in the repetition of the claim %s", g.claim.IdempotencyKey)
 		}
 	}

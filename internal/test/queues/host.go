@@ -140,7 +140,7 @@ func (a actor) stayAlive(ctx context.Context, agent event.AgentName) {
 		if len(runs) > 0 {
 			a.p.t.Errorf("a claim with max 0 has got %s", runs[0].RunID)
 		}
-		sign := signOfLife{sent: sent, answered: time.Now()}
+		sign := signOfLife{sent: sent, responded: time.Now()}
 		if err == nil {
 			sign.changes, err = a.c.ChangesTail(ctx)
 		}

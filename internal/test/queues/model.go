@@ -23,8 +23,8 @@ type run struct {
 	client.NewRun
 	story            []string
 	holders          map[event.Epoch]event.HolderID
-	lapsed           []event.Epoch
-	held, placed     bool // placed: it counts in its limit
+	expired          []event.Epoch
+	held, hasSlot    bool // hasSlot: it counts in its limit
 	cancelled, ended bool
 	interrupted      bool // a newer run of its thread must cancel it
 	mayHaveTurn      bool // at some moment, no older run has certainly blocked it
@@ -45,13 +45,13 @@ func (m *model) apply(c client.PlacedChange) {
 	switch c.Change.Change {
 	case event.ChangeAcquired:
 		m.checkAcquired(r, c)
-		r.holders[c.Epoch], r.held, r.placed = c.Holder, true, true
+		r.holders[c.Epoch], r.held, r.hasSlot = c.Holder, true, true
 		m.counts["leases"]++
 	case event.ChangeLapsed:
-		r.held, r.lapsed = false, append(r.lapsed, c.Epoch)
+		r.held, r.expired = false, append(r.expired, c.Epoch)
 		m.counts["expired leases"]++
 	case event.ChangeReleased:
-		r.held, r.placed = false, false
+		r.held, r.hasSlot = false, false
 	case event.ChangeCancelRequested:
 		r.cancelled = true
 	case event.ChangeEnded:
@@ -99,17 +99,17 @@ func (m *model) checkAcquired(r *run, c client.PlacedChange) {
 	if c.Time < r.StartAt {
 		r.fail(m, "got a host before its start time")
 	}
-	if r.Limit == nil || r.placed {
+	if r.Limit == nil || r.hasSlot {
 		return
 	}
-	var placed []event.RunID
+	var withSlot []event.RunID
 	for _, o := range m.open {
-		if o.placed && o.Limit != nil && o.Limit.In(o.ThreadID) == r.Limit.In(r.ThreadID) {
-			placed = append(placed, o.RunID)
+		if o.hasSlot && o.Limit != nil && o.Limit.In(o.ThreadID) == r.Limit.In(r.ThreadID) {
+			withSlot = append(withSlot, o.RunID)
 		}
 	}
-	if len(placed) >= r.Limit.Max {
-		r.fail(m, "got a host beyond its limit, beside %v", placed)
+	if len(withSlot) >= r.Limit.Max {
+		r.fail(m, "got a host beyond its limit, beside %v", withSlot)
 	}
 }
 
@@ -119,7 +119,7 @@ func (m *model) checkEnded(r *run, c client.PlacedChange) {
 		r.fail(m, "was not cancelled by an interrupt")
 	case c.Status == event.StatusCancelled && !r.cancelled:
 		r.fail(m, "was cancelled without a request")
-	case c.Status == event.StatusFailed && len(r.lapsed) <= maxTakeovers:
+	case c.Status == event.StatusFailed && len(r.expired) <= maxTakeovers:
 		r.fail(m, "has failed after too few takeovers")
 	case c.Status != event.StatusLost:
 	case aliveBetween(m.p.lives[r.Agent], r.created.Offset, c.Offset):
@@ -134,7 +134,7 @@ func aliveBetween(signs []signOfLife, first, last event.Offset) bool {
 	for i := 1; i < len(signs); i++ {
 		switch {
 		case signs[i].changes <= first:
-		case signs[i].answered.Sub(signs[i-1].sent) >= window:
+		case signs[i].responded.Sub(signs[i-1].sent) >= window:
 			return false
 		case signs[i-1].changes > last:
 			return true

@@ -47,8 +47,8 @@ type Play struct {
 // signOfLife is a claim of a full host that got a response. The nodes' clocks can be wrong, so an offset says when
 // this was in the stream of changes.
 type signOfLife struct {
-	sent, answered time.Time
-	changes        event.Offset // the tail after the response
+	sent, responded time.Time
+	changes         event.Offset // the tail after the response
 }
 
 // Start begins the users and the hosts. A user pauses for about the given time between two requests. config needs an
@@ -75,7 +75,7 @@ func Start(t testing.TB, config client.Config, seed uint64, pause time.Duration)
 	p.users.Go(func() { taker.acquireRuns(using, pause) })
 	for _, agent := range []event.AgentName{"", late} {
 		full := p.actor(rnd)
-		p.note(func() { p.lives[agent] = []signOfLife{{sent: began, answered: began}} }) // no window begins earlier
+		p.note(func() { p.lives[agent] = []signOfLife{{sent: began, responded: began}} }) // no window begins earlier
 		p.hosts.Go(func() { full.stayAlive(hosting, agent) })
 		for i, prefix := range []string{runPrefix, runPrefix, tenants[0]} {
 			h := &host{p.actor(rnd), fmt.Sprint("host-", agent, i), agent, prefix}

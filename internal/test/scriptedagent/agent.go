@@ -99,8 +99,8 @@ func (a *agent) Notified(method string, params json.RawMessage) {
 	}
 }
 
-// Asked takes requests.
-func (a *agent) Asked(method string, params json.RawMessage) func(context.Context) (any, *jsonrpc.Error) {
+// HandleRequest takes requests.
+func (a *agent) HandleRequest(method string, params json.RawMessage) func(context.Context) (any, *jsonrpc.Error) {
 	return func(ctx context.Context) (any, *jsonrpc.Error) {
 		a.mu.Lock()
 		a.loggedIn = method == "authenticate" || a.loggedIn && method != "logout"

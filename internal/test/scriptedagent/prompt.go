@@ -167,14 +167,14 @@ func (t *turn) when(arg string) {
 func (t *turn) approve(command string) {
 	t.update(map[string]any{"sessionUpdate": "tool_call", "toolCallId": "approve", "name": "Bash", "title": "Terminal", "status": "pending", "rawInput": map[string]any{}})
 	t.update(map[string]any{"sessionUpdate": "tool_call_update", "toolCallId": "approve", "title": command, "rawInput": map[string]string{"command": command}})
-	if strings.Contains(t.question(map[string]any{"toolCallId": "approve"}), `"yes"`) {
+	if strings.Contains(t.requestPermission(map[string]any{"toolCallId": "approve"}), `"yes"`) {
 		t.agent.note("call", command)
 		<-t.ctx.Done()
 	}
 }
 
-// question asks for a permission and returns the decision.
-func (t *turn) question(call map[string]any) string {
+// requestPermission asks for a permission and returns the decision.
+func (t *turn) requestPermission(call map[string]any) string {
 	raw, err := t.agent.conn.Call(context.Background(), "session/request_permission", map[string]any{
 		"sessionId": t.session.ID,
 		"toolCall":  call,
@@ -192,18 +192,18 @@ func (t *turn) question(call map[string]any) string {
 
 func (t *turn) ask(arg string) {
 	ask := func(title string) <-chan string {
-		answer := make(chan string, 1)
+		decision := make(chan string, 1)
 		go func() {
-			answer <- t.question(map[string]any{"toolCallId": "ask-" + title, "title": title, "status": "pending"})
+			decision <- t.requestPermission(map[string]any{"toolCallId": "ask-" + title, "title": title, "status": "pending"})
 		}()
-		return answer
+		return decision
 	}
-	answers := []<-chan string{ask("first")}
+	decisions := []<-chan string{ask("first")}
 	if arg == "twice" {
-		answers = append(answers, ask("second"))
+		decisions = append(decisions, ask("second"))
 	}
-	for _, answer := range answers {
-		t.say("agent_message_chunk", <-answer)
+	for _, decision := range decisions {
+		t.say("agent_message_chunk", <-decision)
 	}
 }
 

@@ -63,8 +63,8 @@ func (c *Cluster) Transport() *http.Transport {
 	return transport
 }
 
-// Answer is the response to an HTTP request.
-type Answer struct {
+// Response is the response to an HTTP request.
+type Response struct {
 	Status int // 0 if there was no response
 	Header http.Header
 	Body   string
@@ -72,23 +72,23 @@ type Answer struct {
 }
 
 // Send sends a request to node i and reads the whole response. header has pairs of name and value.
-func (c *Cluster) Send(i int, method, path, body string, header ...string) Answer {
+func (c *Cluster) Send(i int, method, path, body string, header ...string) Response {
 	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, c.URLs()[i]+path, strings.NewReader(body))
 	if err != nil {
-		return Answer{Err: err}
+		return Response{Err: err}
 	}
 	for pair := range slices.Chunk(header, 2) {
 		req.Header.Add(pair[0], pair[1])
 	}
 	resp, err := c.HTTP.Do(req)
 	if err != nil {
-		return Answer{Err: err}
+		return Response{Err: err}
 	}
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
-	return Answer{Status: resp.StatusCode, Header: resp.Header, Body: string(data), Err: err}
+	return Response{Status: resp.StatusCode, Header: resp.Header, Body: string(data), Err: err}
 }
 
 // Must is like [Cluster.Send], but requires a complete response with a status. It returns the body.

@@ -60,12 +60,12 @@ func beginning(w *Workload, thread event.ThreadID, more string) string {
 	return fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q%s%s}`, thread, sometimes(w, 8, `,"parentRunId":"r1"`), more)
 }
 
-func questionIDs(w *Workload) []string { return strings.Fields(of(w, "q", "q", "q", "q", "p", "q p")) }
+func interruptIDs(w *Workload) []string { return strings.Fields(of(w, "q", "q", "q", "q", "p", "q p")) }
 
-// asking draws a RUN_FINISHED with interrupts.
-func asking(w *Workload) string {
+// raising draws a RUN_FINISHED with interrupts.
+func raising(w *Workload) string {
 	var all []string
-	for _, id := range questionIDs(w) {
+	for _, id := range interruptIDs(w) {
 		terms := sometimes(w, 3, `,"expiresAt":"`+time.UnixMilli(int64(w.soon())).UTC().Format(time.RFC3339Nano)+`"`)
 		if w.uses(senders, 4) {
 			terms += `,"metadata":{"runlog.needs":"write"}`
@@ -80,10 +80,10 @@ func asking(w *Workload) string {
 	return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + strings.Join(all, ",") + `]}}`
 }
 
-// answering draws a RUN_STARTED with decisions.
-func answering(w *Workload, thread event.ThreadID) string {
+// resuming draws a RUN_STARTED with decisions.
+func resuming(w *Workload, thread event.ThreadID) string {
 	var all []string
-	for _, id := range append(questionIDs(w), sometimes(w, 30, []string{"q"})...) {
+	for _, id := range append(interruptIDs(w), sometimes(w, 30, []string{"q"})...) {
 		payload := `,"payload":1`
 		if w.has(command.LevelLifetimes) {
 			payload = of(w, payload, `,"payload":{"approved":true}`, `,"payload":{"approved":false}`)

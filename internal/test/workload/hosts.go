@@ -25,7 +25,7 @@ func appending(w *Workload, r event.Run, raws ...string) *command.Append {
 // appendTo sends events to an open run, through one of the two protocols.
 func appendTo(w *Workload, r event.Run, raws ...string) {
 	if r.Tail == 0 {
-		raws = append([]string{of(w, started, started, answering(w, r.ThreadID))}, sometimes(w, 2, raws)...)
+		raws = append([]string{of(w, started, started, resuming(w, r.ThreadID))}, sometimes(w, 2, raws)...)
 	}
 	if w.uses(runStreams, 3) {
 		w.send(&command.AppendRunStream{Run: r.RunID, Epoch: &r.Epoch, Messages: command.RunMessages{Events: parse(raws...)}})
@@ -43,7 +43,7 @@ func appendToAny(w *Workload, raws ...string) {
 func write(w *Workload) { appendToAny(w, content(w)...) }
 func end(w *Workload)   { appendToAny(w, of(w, finished, finished, failed, failed, cancelled)) }
 func fail(w *Workload)  { appendToAny(w, failed) }
-func ask(w *Workload)   { appendToAny(w, asking(w)) }
+func raise(w *Workload) { appendToAny(w, raising(w)) }
 
 func acquisition(w *Workload, r event.Run) command.AcquireLease {
 	return command.AcquireLease{
@@ -120,8 +120,8 @@ var deferRecords = []string{
 	`{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`,
 }
 
-// askInCall lets a child ask. If it has done that, another run in its thread asks, often with the same id.
-func askInCall(w *Workload) {
+// raiseInCall lets a child raise an interrupt. If it has done that, another run in its thread raises one, often with the same id.
+func raiseInCall(w *Workload) {
 	r, ok := w.run(func(r event.Run) bool { return r.CallerRunID != "" && (writable(r) || r.Status == event.StatusWaiting) })
 	if !ok {
 		return
@@ -131,7 +131,7 @@ func askInCall(w *Workload) {
 		w.send(reply)
 		r = event.Run{RunID: reply.Run, Tail: 1}
 	}
-	appendTo(w, r, asking(w))
+	appendTo(w, r, raising(w))
 }
 
 func wait(w *Workload) {
@@ -163,7 +163,7 @@ func takeMessage(w *Workload) {
 	}
 }
 
-func setPlace(w *Workload) {
+func setSlot(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Epoch > 0 && r.Limit != nil }); ok {
 		w.send(command.SetSlot{Run: r.RunID, Epoch: r.Epoch, Yield: w.oneIn(2)})
 	}

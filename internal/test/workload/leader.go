@@ -11,7 +11,7 @@ import (
 
 // The moves of the leader. It does not wait until a time is over, so Apply must reject many of its verdicts.
 
-func lapse(w *Workload) {
+func expireLease(w *Workload) {
 	if r, ok := w.run(held); ok {
 		w.send(command.ExpireLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail})
 	}

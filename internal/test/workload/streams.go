@@ -32,7 +32,7 @@ func openRunStream(w *Workload) {
 	if !ok || w.oneIn(2) {
 		r = event.Run{RunID: w.newRun(), ThreadID: w.thread(), Epoch: sometimes[event.Epoch](w, 8, 1)}
 	}
-	first := of(w, started, beginning(w, r.ThreadID, ""), answering(w, r.ThreadID))
+	first := of(w, started, beginning(w, r.ThreadID, ""), resuming(w, r.ThreadID))
 	w.send(&command.OpenRunStream{
 		Run: r.RunID, Thread: of(w, "", r.ThreadID, r.ThreadID, w.thread()), Epoch: sometimes(w, 3, &r.Epoch), Holder: sometimes(w, 2, w.holder()),
 		LeaseMs: 1000, TakeoverMs: w.ms(), Closed: w.oneIn(8), Records: w.oneIn(2), Key: w.key(), Sender: w.sender(),

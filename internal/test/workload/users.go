@@ -81,7 +81,7 @@ func chooseTurn(w *Workload, c *command.CreateRun) {
 
 func createByAppend(w *Workload) {
 	thread := w.thread()
-	first := of(w, started, beginning(w, thread, ""), beginning(w, thread, ""), answering(w, thread))
+	first := of(w, started, beginning(w, thread, ""), beginning(w, thread, ""), resuming(w, thread))
 	c := appending(w, event.Run{RunID: w.newRun(), Epoch: sometimes[event.Epoch](w, 20, 1), Tail: sometimes[event.Offset](w, 4, 1)},
 		append([]string{first}, of(w, nil, content(w), []string{finished})...)...)
 	c.Sender, w.firstEvents[c.Run] = w.sender(), first
@@ -97,9 +97,9 @@ func createAgain(w *Workload) {
 	}
 }
 
-func answer(w *Workload) {
+func decide(w *Workload) {
 	if r, ok := w.run(func(r event.Run) bool { return r.Status == event.StatusWaiting }); ok {
-		w.send(creation(w, r.ThreadID, answering(w, r.ThreadID)))
+		w.send(creation(w, r.ThreadID, resuming(w, r.ThreadID)))
 	}
 }
 

@@ -51,7 +51,7 @@ type feature struct{ level event.Level }
 var (
 	runs          = &feature{command.LevelRuns}
 	leases        = &feature{command.LevelRuns}
-	questions     = &feature{command.LevelRuns}
+	interrupts    = &feature{command.LevelRuns}
 	cancels       = &feature{command.LevelRuns}
 	deletions     = &feature{command.LevelRuns}
 	producers     = &feature{command.LevelRuns}
@@ -86,8 +86,8 @@ var features = []struct {
 	moves []move
 }{
 	{runs, 10, []move{create, create, createByAppend, acquire, acquire, write, end, end, end, patch}},
-	{leases, 5, []move{createAgain, steal, lapse, lapse, changeLease, expire}},
-	{questions, 8, []move{ask, ask, answer, answer, answer}},
+	{leases, 5, []move{createAgain, steal, expireLease, expireLease, changeLease, expire}},
+	{interrupts, 8, []move{raise, raise, decide, decide, decide}},
 	{cancels, 6, []move{cancel, enforceCancel}},
 	{deletions, 6, []move{deleteRun}},
 	{producers, 3, []move{write}},
@@ -98,10 +98,10 @@ var features = []struct {
 	{retention, 3, []move{setRetention, purge, purge}},
 	{access, 2, []move{changeKeys, changeKeys, subscribe}},
 	{archive, 2, []move{changeArchive, upload, fork, endStream, deleteRun}},
-	{claims, 6, []move{claim, claim, createAndClaim, lapse, giveBack, failGivenBack}},
+	{claims, 6, []move{claim, claim, createAndClaim, expireLease, giveBack, failGivenBack}},
 	{queues, 6, []move{create, takeMessage}},
-	{limits, 4, []move{setPlace, setPlace}},
-	{calls, 7, []move{call, call, call, acquire, askInCall}},
+	{limits, 4, []move{setSlot, setSlot}},
+	{calls, 7, []move{call, call, call, acquire, raiseInCall}},
 	{waits, 5, []move{wait, wait, start}},
 	{retries, 7, []move{fail, retry, retry}},
 	{senders, 4, nil},

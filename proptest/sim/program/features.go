@@ -10,32 +10,32 @@ import (
 type Feature string
 
 // features says how to find each feature in a program.
-var features = map[Feature]func(*Place) bool{
-	"call":     func(p *Place) bool { return p.Op == OpCall },
-	"crash":    func(p *Place) bool { return p.Crashes },
-	"defer":    func(p *Place) bool { return p.Op == OpDefer },
-	"eager":    func(p *Place) bool { return p.Eager },
-	"expiry":   func(p *Place) bool { return p.ExpiresMs > 0 },
-	"failure":  func(p *Place) bool { return p.Fails || p.Op == OpFail },
-	"flaky":    func(p *Place) bool { return p.Flaky > 0 },
-	"hang":     func(p *Place) bool { return p.Hangs },
-	"inbox":    func(p *Place) bool { return p.Op == OpInbox },
-	"limit":    func(p *Place) bool { return p.Job.Limit != nil },
-	"long":     func(p *Place) bool { return max(p.Ms, p.WaitMs) > keptMs || p.Retry != nil && p.Retry.DelayMs > keptMs },
-	"nap":      func(p *Place) bool { return p.Op == OpNap },
-	"nest":     func(p *Place) bool { return p.HasFunction() && p.Inner != nil },
-	"once":     func(p *Place) bool { return p.Once },
-	"outage":   func(p *Place) bool { return p.Outage },
-	"panic":    func(p *Place) bool { return p.Panics },
-	"parallel": func(p *Place) bool { return p.Op == OpParallel },
-	"question": func(p *Place) bool { return p.Asks },
-	"race":     func(p *Place) bool { return p.Op == OpRace },
-	"slow":     func(p *Place) bool { return p.HasFunction() && p.Ms > slowMs },
-	"think":    func(p *Place) bool { return p.Thinks },
-	"timeout":  func(p *Place) bool { return p.TimeoutMs > 0 || p.Job.TimeoutMs > 0 },
-	"tool":     func(p *Place) bool { return p.Op == OpTool && (!p.Answered || p.Outer != nil || len(p.Before) > 0) },
-	"try":      func(p *Place) bool { return p.Op == OpTry },
-	"when":     func(p *Place) bool { return p.Retry != nil && p.Retry.Unless != "" },
+var features = map[Feature]func(*Site) bool{
+	"call":     func(p *Site) bool { return p.Op == OpCall },
+	"crash":    func(p *Site) bool { return p.Crashes },
+	"defer":    func(p *Site) bool { return p.Op == OpDefer },
+	"eager":    func(p *Site) bool { return p.Eager },
+	"expiry":   func(p *Site) bool { return p.ExpiresMs > 0 },
+	"failure":  func(p *Site) bool { return p.Fails || p.Op == OpFail },
+	"flaky":    func(p *Site) bool { return p.Flaky > 0 },
+	"hang":     func(p *Site) bool { return p.Hangs },
+	"inbox":    func(p *Site) bool { return p.Op == OpInbox },
+	"limit":    func(p *Site) bool { return p.Job.Limit != nil },
+	"long":     func(p *Site) bool { return max(p.Ms, p.WaitMs) > keptMs || p.Retry != nil && p.Retry.DelayMs > keptMs },
+	"nap":      func(p *Site) bool { return p.Op == OpNap },
+	"nest":     func(p *Site) bool { return p.HasFunction() && p.Inner != nil },
+	"once":     func(p *Site) bool { return p.Once },
+	"outage":   func(p *Site) bool { return p.Outage },
+	"panic":    func(p *Site) bool { return p.Panics },
+	"parallel": func(p *Site) bool { return p.Op == OpParallel },
+	"question": func(p *Site) bool { return p.Asks },
+	"race":     func(p *Site) bool { return p.Op == OpRace },
+	"slow":     func(p *Site) bool { return p.HasFunction() && p.Ms > slowMs },
+	"think":    func(p *Site) bool { return p.Thinks },
+	"timeout":  func(p *Site) bool { return p.TimeoutMs > 0 || p.Job.TimeoutMs > 0 },
+	"tool":     func(p *Site) bool { return p.Op == OpTool && (!p.AfterDecision || p.Outer != nil || len(p.Before) > 0) },
+	"try":      func(p *Site) bool { return p.Op == OpTry },
+	"when":     func(p *Site) bool { return p.Retry != nil && p.Retry.Unless != "" },
 }
 
 const (
@@ -70,4 +70,4 @@ func AllFeatures() (all Features) {
 }
 
 // In reports whether an instruction has the feature.
-func (f Feature) In(p *Place) bool { return features[f](p) }
+func (f Feature) In(p *Site) bool { return features[f](p) }

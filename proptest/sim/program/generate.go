@@ -100,27 +100,27 @@ func (g *Generator) job(at position) *Job {
 	j.Program = g.sequence(at)
 	switch {
 	case !at.unattended && g.has("question", 0.25):
-		g.question(j, at)
+		g.interrupt(j, at)
 	case g.has("failure", 0.03) || at.caught && g.has("failure", 0.1):
 		j.Program = append(j.Program, &Instruction{Op: OpFail, Label: g.label("fail"), Panics: g.has("panic", 0.3)})
 	}
 	return j
 }
 
-// question lets a job end with an approval. The run with the decision pays, and can fail after that.
-func (g *Generator) question(j *Job, at position) {
+// interrupt lets a job end with an approval. The run with the decision pays, and can fail after that.
+func (g *Generator) interrupt(j *Job, at position) {
 	at.hears, at.timed, at.depth = false, false, 1
 	pay := g.step(OpTool, at)
 	if pay.Once = pay.Once || g.has("once", 0.7); g.mayCall(at) && g.has("nest", 0.25) {
 		pay = g.nest(OpTool, at, g.sequence)
 	}
-	ask := g.named(OpStep, at)
-	ask.Asks, ask.Calls = true, []string{pay.Name}
+	raising := g.named(OpStep, at)
+	raising.Asks, raising.Calls = true, []string{pay.Name}
 	if g.has("expiry", 0.3) {
-		ask.ExpiresMs = g.ms(300, 3000)
+		raising.ExpiresMs = g.ms(300, 3000)
 	}
 	at = g.inside(at)
-	j.Program, j.Answered = append(j.Program, ask), append(Program{pay}, g.sequence(at)...)
+	j.Program, j.Answered = append(j.Program, raising), append(Program{pay}, g.sequence(at)...)
 	if g.has("outage", 0.4) {
 		j.Answered = append(j.Answered, g.outage(at))
 	}

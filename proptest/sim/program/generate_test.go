@@ -11,10 +11,10 @@ func TestEachFeatureOccursUnlessItIsLeftOut(t *testing.T) {
 	for _, f := range AllFeatures() {
 		with := 0
 		for seed := range uint64(seeds) {
-			if slices.ContainsFunc(New(seed, nil).Job().Places(), f.In) {
+			if slices.ContainsFunc(New(seed, nil).Job().Sites(), f.In) {
 				with++
 			}
-			if job := New(seed, Features{f}).Job(); slices.ContainsFunc(job.Places(), f.In) {
+			if job := New(seed, Features{f}).Job(); slices.ContainsFunc(job.Sites(), f.In) {
 				t.Fatalf("seed %d has %s, although it is left out:\n%v", seed, f, job)
 			}
 		}
@@ -36,8 +36,8 @@ func TestFollows(t *testing.T) {
 	step := func(label string) *Instruction { return &Instruction{Op: OpStep, Label: label} }
 	job := &Job{Program: Program{step("a"), {Op: OpParallel, Label: "p", Branches: []Program{{step("b"), step("c")}, {step("d")}}}, step("e")}}
 	var got []string
-	for _, later := range job.Places() {
-		for _, earlier := range job.Places() {
+	for _, later := range job.Sites() {
+		for _, earlier := range job.Sites() {
 			if later.HasFunction() && earlier.HasFunction() && later.Follows(earlier) {
 				got = append(got, earlier.Label+later.Label)
 			}

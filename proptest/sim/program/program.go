@@ -12,8 +12,8 @@ type Job struct {
 	Answered Program `json:"answered,omitempty"`
 }
 
-// Question returns the step that raises the interrupt, or nil.
-func (j *Job) Question() *Instruction {
+// Interrupt returns the step that raises the interrupt, or nil.
+func (j *Job) Interrupt() *Instruction {
 	if j.Answered == nil {
 		return nil
 	}

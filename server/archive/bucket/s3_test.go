@@ -145,7 +145,7 @@ func TestPutIsOnePlainRequest(t *testing.T) {
 }
 
 // None of these responses may look like a damaged object, or like its content.
-func TestAnswersThatAreNotTheObject(t *testing.T) {
+func TestResponsesThatAreNotTheObject(t *testing.T) {
 	setEnvironment(t)
 	for want, h := range map[string]http.HandlerFunc{
 		"404 Not Found, without an S3 error": http.NotFound,

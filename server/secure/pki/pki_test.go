@@ -46,18 +46,18 @@ func open(t *testing.T, dir, id string) *secure.Folder {
 // connect makes a TLS connection and returns the error of each end.
 func connect(client, server *tls.Config) (clientErr, serverErr error) {
 	a, b := net.Pipe()
-	answered := make(chan error, 1)
+	responded := make(chan error, 1)
 	go func() {
 		s := tls.Server(b, server)
 		_, err := s.Read(make([]byte, 1))
-		answered <- errors.Join(err, b.Close())
+		responded <- errors.Join(err, b.Close())
 	}()
 	c := tls.Client(a, client)
 	_, clientErr = c.Write([]byte("x"))
 	if clientErr != nil {
 		a.Close()
 	}
-	serverErr = <-answered
+	serverErr = <-responded
 	a.Close()
 	return clientErr, serverErr
 }

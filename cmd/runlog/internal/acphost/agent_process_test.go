@@ -27,8 +27,8 @@ func TestAgentThatIsNone(t *testing.T) {
 }
 
 // shellAgent responds to initialize with a field, and then runs a script. sweep is called when it has ended.
-func shellAgent(t *testing.T, sweep func(), answer, then string) *agent {
-	script := `read -r request; id=${request#*'"id":'}; echo '{"jsonrpc":"2.0","id":'"${id%%[,\}]*}"',` + answer + `}'; ` + then
+func shellAgent(t *testing.T, sweep func(), response, then string) *agent {
+	script := `read -r request; id=${request#*'"id":'}; echo '{"jsonrpc":"2.0","id":'"${id%%[,\}]*}"',` + response + `}'; ` + then
 	return scriptAgent(t, script, t.Output(), sweep)
 }
 

@@ -103,7 +103,7 @@ func (s *session) dropPending() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, request := range s.permissionRequests {
-		request.respond(translation.CancelledAnswer)
+		request.respond(translation.CancelledResponse)
 	}
 	s.pendingUpdates, s.pendingBytes, s.permissionRequests = nil, 0, nil
 }

@@ -62,7 +62,7 @@ func TestLoadRepeatsTheConversation(t *testing.T) {
 		a.awaitInterrupt()
 		a.decide("no")
 		want(t, "the first prompt", a.response(id), "end_turn")
-		clear(a.answers)
+		clear(a.responses)
 		id = a.prompt("ask")
 		open := a.awaitInterrupt()
 		a.replyTexts()
@@ -76,8 +76,8 @@ func TestLoadRepeatsTheConversation(t *testing.T) {
 		}
 		b.decide("yes")
 		want(t, "the second prompt", a.response(id), "end_turn")
-		if len(a.answers) != 1 || len(a.requests) != 1 || len(s.journal(s.disk, "load")) != 0 {
-			t.Errorf("the client has %v and %v, and the agent loaded %v", a.answers, a.requests, s.journal(s.disk, "load"))
+		if len(a.responses) != 1 || len(a.requests) != 1 || len(s.journal(s.disk, "load")) != 0 {
+			t.Errorf("the client has %v and %v, and the agent loaded %v", a.responses, a.requests, s.journal(s.disk, "load"))
 		}
 	})
 }
@@ -119,7 +119,7 @@ func TestLoginOfANewProcess(t *testing.T) {
 		a.call("logout", `{}`)
 		a.restart(h, login)
 		want(t, "a prompt after the logout", a.ask("say two"), "agent_unavailable")
-		if failed := a.answers[fmt.Sprint(a.next)].Error; failed.Code != -32000 {
+		if failed := a.responses[fmt.Sprint(a.next)].Error; failed.Code != -32000 {
 			t.Errorf("the client is not asked to log in: %v", failed)
 		}
 	})
@@ -144,8 +144,8 @@ func TestTextWithoutAPrompt(t *testing.T) {
 		a.restart(h, ownRunsOnly)
 		want(t, "the next prompt", a.ask("say four"), "end_turn")
 		want(t, "the transcript", a.transcript(), "when now say first|first|when now say second|second|when now say third|third|say four|four")
-		if prompts := s.journal(s.disk, "prompt"); len(prompts) != 4 || len(a.answers) != 4 {
-			t.Errorf("the agent got %q, and the client %v", prompts, a.answers)
+		if prompts := s.journal(s.disk, "prompt"); len(prompts) != 4 || len(a.responses) != 4 {
+			t.Errorf("the agent got %q, and the client %v", prompts, a.responses)
 		}
 	})
 }

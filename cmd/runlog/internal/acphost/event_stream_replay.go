@@ -22,7 +22,7 @@ type replay struct {
 // sendReplay sends a replay to a client that is at position, and returns its new position.
 func (f *follower) sendReplay(position event.ThreadCursor, r *replay) event.ThreadCursor {
 	reader := translation.NewReader(string(f.session), f.connection, nil)
-	permissionRequest := reader.Question(r.interrupt)
+	permissionRequest := reader.PermissionRequest(r.interrupt)
 	if r.withConversation {
 		position = f.sendConversation(reader, position, r.until)
 	}

@@ -81,7 +81,7 @@ func manyRunsShareRequests(t *testing.T, s *stage) {
 
 	var prompting sync.WaitGroup
 	for _, session := range sessions {
-		b := &actor{stage: s, id: "c", url: h.url, session: session, answers: map[string]jsonrpc.Message{}}
+		b := &actor{stage: s, id: "c", url: h.url, session: session, responses: map[string]jsonrpc.Message{}}
 		prompting.Go(func() { b.promptAs(`"p"`, strings.Repeat("say x; sleep 150; ", words)+"say x") })
 	}
 	prompting.Wait()

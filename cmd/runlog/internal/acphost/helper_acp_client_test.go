@@ -25,14 +25,14 @@ type actor struct {
 	session event.ThreadID
 	next    int
 
-	mu       sync.Mutex
-	changed  chan struct{}
-	url      string
-	stopped  context.CancelFunc // ends the current stream
-	last     string             // Last-Event-ID
-	updates  []json.RawMessage
-	requests []jsonrpc.Message
-	answers  map[string]jsonrpc.Message
+	mu        sync.Mutex
+	changed   chan struct{}
+	url       string
+	stopped   context.CancelFunc // ends the current stream
+	last      string             // Last-Event-ID
+	updates   []json.RawMessage
+	requests  []jsonrpc.Message
+	responses map[string]jsonrpc.Message
 }
 
 // actor connects a client to a host and creates a session.
@@ -45,10 +45,10 @@ func (s *stage) actor(id string, at *theatre) *actor {
 func (a *actor) create(params string) *actor {
 	s := a.stage
 	s.t.Helper()
-	answer := a.call("session/new", params)
+	response := a.call("session/new", params)
 	var made struct{ SessionID event.ThreadID }
-	if err := json.Unmarshal(answer.Result, &made); err != nil || made.SessionID == "" {
-		s.t.Fatalf("session/new: %+v, %v", answer, err)
+	if err := json.Unmarshal(response.Result, &made); err != nil || made.SessionID == "" {
+		s.t.Fatalf("session/new: %+v, %v", response, err)
 	}
 	a.session = made.SessionID
 	a.until("the commands", func() bool { return len(a.updates) > 0 })
@@ -57,7 +57,7 @@ func (a *actor) create(params string) *actor {
 
 // visitor connects a client that has no session yet.
 func (s *stage) visitor(id string, at *theatre) *actor {
-	a := &actor{stage: s, id: id, changed: make(chan struct{}), answers: map[string]jsonrpc.Message{}}
+	a := &actor{stage: s, id: id, changed: make(chan struct{}), responses: map[string]jsonrpc.Message{}}
 	a.visit(at)
 	a.call("initialize", `{"protocolVersion":1}`)
 	return a
@@ -122,7 +122,7 @@ func (a *actor) hear(ctx context.Context, id string, data []byte) {
 	case m.IsRequest():
 		a.requests = append(a.requests, m)
 	case m.IsResponse():
-		a.answers[string(m.ID)] = m
+		a.responses[string(m.ID)] = m
 	case m.Method != "":
 		var p struct{ Update json.RawMessage }
 		if err := json.Unmarshal(m.Params, &p); err != nil {
@@ -156,22 +156,22 @@ func (a *actor) post(m jsonrpc.Message) *jsonrpc.Message {
 	if resp.StatusCode == http.StatusAccepted {
 		return nil
 	}
-	var answer jsonrpc.Message
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || resp.StatusCode != http.StatusOK {
+	var response jsonrpc.Message
+	if err := json.NewDecoder(resp.Body).Decode(&response); err != nil || resp.StatusCode != http.StatusOK {
 		a.t.Fatalf("%s: status %d, %v", m.Method, resp.StatusCode, err)
 	}
-	return &answer
+	return &response
 }
 
 // call sends a request whose response is in the body.
 func (a *actor) call(method, params string) jsonrpc.Message {
 	a.t.Helper()
 	a.next++
-	answer := a.post(jsonrpc.Message{ID: fmt.Appendf(nil, "%d", a.next), Method: method, Params: json.RawMessage(params)})
-	if answer == nil {
+	response := a.post(jsonrpc.Message{ID: fmt.Appendf(nil, "%d", a.next), Method: method, Params: json.RawMessage(params)})
+	if response == nil {
 		a.t.Fatalf("%s has no response", method)
 	}
-	return *answer
+	return *response
 }
 
 // prompt sends a prompt and returns its id.
@@ -192,7 +192,7 @@ func (a *actor) promptAs(id, text string) {
 	if refused := a.post(jsonrpc.Message{ID: json.RawMessage(id), Method: "session/prompt", Params: params}); refused != nil {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.answers[id] = *refused
+		a.responses[id] = *refused
 	}
 }
 
@@ -219,8 +219,8 @@ func (a *actor) response(id string) string {
 	a.t.Helper()
 	var m jsonrpc.Message
 	a.until("the response to "+id, func() bool {
-		_, ok := a.answers[id]
-		m = a.answers[id]
+		_, ok := a.responses[id]
+		m = a.responses[id]
 		return ok
 	})
 	if m.Error != nil {

@@ -136,8 +136,8 @@ func (h *Host) Notified(method string, params json.RawMessage) {
 	}
 }
 
-// Asked handles the agent's requests. It implements [jsonrpc.Handler]. The agent can only ask for a permission.
-func (h *Host) Asked(method string, params json.RawMessage) func(context.Context) (any, *jsonrpc.Error) {
+// HandleRequest handles the agent's requests. It implements [jsonrpc.Handler]. The agent can only ask for a permission.
+func (h *Host) HandleRequest(method string, params json.RawMessage) func(context.Context) (any, *jsonrpc.Error) {
 	if method != "session/request_permission" {
 		return func(context.Context) (any, *jsonrpc.Error) {
 			return nil, &jsonrpc.Error{Code: jsonrpc.CodeNoMethod, Message: "the client does not offer " + method}
@@ -150,7 +150,7 @@ func (h *Host) Asked(method string, params json.RawMessage) func(context.Context
 	// The agent uses its own ("native") ids for sessions, not those that clients see.
 	s := h.sessions.findNative(p.SessionID)
 	if s == nil {
-		return func(context.Context) (any, *jsonrpc.Error) { return translation.CancelledAnswer, nil }
+		return func(context.Context) (any, *jsonrpc.Error) { return translation.CancelledResponse, nil }
 	}
 	awaitDecision := h.requestPermission(s, params)
 	return func(ctx context.Context) (any, *jsonrpc.Error) { return awaitDecision(ctx), nil }

@@ -29,8 +29,8 @@ func TestPrompt(t *testing.T) {
 		// The same message again belongs to the same run. Another prompt with the same id is rejected.
 		a.promptAs("3", "say hi; think hm; tool ls; plan")
 		a.promptAs("3", "something else")
-		if failed := a.answers["3"].Error; failed == nil || failed.Code != jsonrpc.CodeInvalidRequest {
-			t.Errorf("another prompt with a used id: %+v", a.answers["3"])
+		if failed := a.responses["3"].Error; failed == nil || failed.Code != jsonrpc.CodeInvalidRequest {
+			t.Errorf("another prompt with a used id: %+v", a.responses["3"])
 		}
 		want(t, "the agent got", strings.Join(s.journal(s.disk, "prompt"), "|"), "say hi; think hm; tool ls; plan|fail")
 
@@ -44,8 +44,8 @@ func TestPrompt(t *testing.T) {
 		stranger := s.visitor("c2", s.host(func(c *setup) { c.Name = "b" }))
 		stranger.session = "acp-mock-nobody"
 		stranger.prompt("say hi")
-		if failed := stranger.answers["2"].Error; failed == nil || failed.Code != jsonrpc.CodeInvalidParams {
-			t.Errorf("a prompt in no session: %+v", stranger.answers["2"])
+		if failed := stranger.responses["2"].Error; failed == nil || failed.Code != jsonrpc.CodeInvalidParams {
+			t.Errorf("a prompt in no session: %+v", stranger.responses["2"])
 		}
 	})
 }
@@ -65,8 +65,8 @@ func TestTwoClients(t *testing.T) {
 		a.until("both texts", func() bool { return len(a.updates) == 3 })
 		want(t, "the first client is told", a.replyTexts(), "available_commands_update|one|two")
 		want(t, "the second client is told", b.replyTexts(), "available_commands_update|say one|one|two")
-		if len(a.answers) != 1 || len(b.answers) != 1 {
-			t.Errorf("the responses are %v and %v", a.answers, b.answers)
+		if len(a.responses) != 1 || len(b.responses) != 1 {
+			t.Errorf("the responses are %v and %v", a.responses, b.responses)
 		}
 
 		waits := a.prompt("stuck x")
@@ -172,8 +172,8 @@ func TestRunOfAnotherClient(t *testing.T) {
 			t.Fatalf("the transcript is %+v, %v", transcript.Messages, err)
 		}
 		a.until("the update", func() bool { return len(a.updates) == 2 })
-		if len(a.answers) != 0 {
-			t.Errorf("the client that did not ask gets %v", a.answers)
+		if len(a.responses) != 0 {
+			t.Errorf("the client that did not ask gets %v", a.responses)
 		}
 	})
 }
@@ -220,7 +220,7 @@ func TestStrangeCursor(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, last := range []string{"nonsense", "private@0.0"} {
-			a := &actor{stage: s, id: last, changed: make(chan struct{}), answers: map[string]jsonrpc.Message{}, last: last}
+			a := &actor{stage: s, id: last, changed: make(chan struct{}), responses: map[string]jsonrpc.Message{}, last: last}
 			a.visit(h)
 			a.call("initialize", `{}`)
 			var made struct{ SessionID event.ThreadID }

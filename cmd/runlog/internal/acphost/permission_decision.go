@@ -27,7 +27,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	if t.closed || request == nil {
 		return false
 	}
-	status, payload, ok := run.input.AnswerTo(request.id)
+	status, payload, ok := run.input.DecisionOn(request.id)
 	if !ok {
 		return false
 	}
@@ -39,7 +39,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 		run.endAfterStop()
 		return true
 	}
-	response, err := translation.Answer(status, payload, request.params)
+	response, err := translation.PermissionResponse(status, payload, request.params)
 	// The log has this decision already, so the client cannot send a better one. An invalid decision therefore ends the turn.
 	if err != nil && !t.stopped {
 		t.invalidDecision = err
@@ -50,13 +50,13 @@ func (t *turn) applyDecision(run *heldRun) bool {
 		t.stopLocked()
 	}
 	if t.stopped {
-		response = translation.CancelledAnswer
+		response = translation.CancelledResponse
 	}
 	t.openRequest = nil
 	t.attachRun(run)
 	// This writes no event. The scribe only notes whether the user has allowed or rejected the tool call.
 	run.write(func(scribe *translation.Scribe) []event.Event {
-		scribe.Answered(response)
+		scribe.Decided(response)
 		return nil
 	})
 	request.respond(response)

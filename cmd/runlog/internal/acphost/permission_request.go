@@ -43,7 +43,7 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 	s.mu.Lock()
 	// While the host restores the session in the agent, no user's turn is running, so nobody could decide.
 	if s.loading != nil {
-		request.respond(translation.CancelledAnswer)
+		request.respond(translation.CancelledResponse)
 	} else {
 		s.permissionRequests = append(s.permissionRequests, request)
 	}
@@ -68,7 +68,7 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 		if t := s.currentTurn(); t != nil && agent.Err() == nil {
 			h.spawn(func() { t.cancelInterrupt(request) })
 		}
-		return translation.CancelledAnswer
+		return translation.CancelledResponse
 	}
 }
 
@@ -94,7 +94,7 @@ func (t *turn) raiseInterrupt() {
 		for _, other := range others {
 			out = append(out, scribe.Announce(other.params)...)
 		}
-		return append(out, scribe.Ask(run.thread(), request.id, request.params)...)
+		return append(out, scribe.RaiseInterrupt(run.thread(), request.id, request.params)...)
 	})
 	t.host.spawn(func() {
 		defer close(request.stored)
@@ -134,7 +134,7 @@ func interruptedRun(interrupt string) (event.RunID, bool) {
 // cancelPermissionRequests responds with "cancelled" to all requests of a stopped turn, as ACP demands. The caller holds t.mu.
 func (t *turn) cancelPermissionRequests() {
 	if t.openRequest != nil {
-		t.openRequest.respond(translation.CancelledAnswer)
+		t.openRequest.respond(translation.CancelledResponse)
 	}
 	t.cancelQueuedRequests()
 }
@@ -143,7 +143,7 @@ func (t *turn) cancelPermissionRequests() {
 func (t *turn) cancelQueuedRequests() {
 	for _, request := range t.session.removePermissionRequests(func(*permissionRequest) bool { return true }) {
 		t.run.write(func(scribe *translation.Scribe) []event.Event { return scribe.Announce(request.params) })
-		request.respond(translation.CancelledAnswer)
+		request.respond(translation.CancelledResponse)
 	}
 }
 

@@ -137,8 +137,8 @@ func TestStopDuringAnApprovedCommand(t *testing.T) {
 			}
 		}
 		want(t, "the next prompt", a.ask("say next"), "end_turn")
-		if len(a.answers) != 4 {
-			t.Errorf("the responses are %v", a.answers)
+		if len(a.responses) != 4 {
+			t.Errorf("the responses are %v", a.responses)
 		}
 	})
 }

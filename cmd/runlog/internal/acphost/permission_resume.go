@@ -55,7 +55,7 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 	// The new run repeats which session/prompt request has begun the turn, so that the response goes to the client that has sent it.
 	prompt = cmp.Or(prompt, &translation.Request{})
 	prompt.Signature = s.sign(next)
-	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, prompt)
+	in := translation.ResumeInput(run.ThreadID, next, interrupt, status, payload, prompt)
 	// A task can pass on what this host knows beyond the log, such as the complete prompt. Here there is nothing to pass on.
 	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: interrupted, Input: in}, task{})
 	if errors.Is(err, event.ErrInterruptNotPending) {

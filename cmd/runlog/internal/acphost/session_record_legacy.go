@@ -89,7 +89,7 @@ func (r *records) reportedMode(ctx context.Context, thread event.ThreadID) (mode
 // id with the session's key. For a run from before that key, the only sign is that its id has a form that hosts use.
 func hasHostRunID(run event.Run, in translation.Input) bool {
 	// If the run carries a decision on an interrupt, its id must follow from that of the interrupted run.
-	if in.Answers() {
+	if in.Resumes() {
 		interrupted, ok := interruptedRun(in.Resume[0].InterruptID)
 		return ok && run.RunID == resumingRunID(interrupted)
 	}

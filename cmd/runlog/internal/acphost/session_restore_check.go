@@ -94,7 +94,7 @@ func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (
 		}
 		var reached progress
 		reached, failed = progressOf(ctx, c, run)
-		if !reached.agentGotInput || reached.input.Answers() { // the agent got nothing, or only a decision on an interrupt
+		if !reached.agentGotInput || reached.input.Resumes() { // the agent got nothing, or only a decision on an interrupt
 			return failed != nil
 		}
 		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {

@@ -76,7 +76,7 @@ func (c *interruptCloser) close(ctx context.Context, interrupt event.Interrupt) 
 	closing, err := c.planClosingRun(ctx, id, interrupt)
 	if err == nil {
 		// The empty Request keeps the end of this run from looking like the response to a client's prompt.
-		input := translation.AnswerInput(c.thread, id, interrupt.InterruptID, closing.status, closing.payload, &translation.Request{})
+		input := translation.ResumeInput(c.thread, id, interrupt.InterruptID, closing.status, closing.payload, &translation.Request{})
 		events := completedRun(c.thread, id, c.newestRun, input, closing.toolResults...)
 		// The agent would have reported its tokens at the end of the turn.
 		err = c.writeRun(ctx, id, translation.WithLostTokens(events))
@@ -117,7 +117,7 @@ func (c *interruptCloser) planClosingRun(ctx context.Context, id event.RunID, in
 		return undecided, nil
 	}
 	input, _ := inputOf(ctx, c.client, nextRun.RunID) // without the input, the interrupt counts as undecided
-	status, payload, hasDecision := input.AnswerTo(interrupt.InterruptID)
+	status, payload, hasDecision := input.DecisionOn(interrupt.InterruptID)
 	if !hasDecision {
 		return undecided, nil
 	}

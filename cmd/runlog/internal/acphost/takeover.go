@@ -111,8 +111,8 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 		err = h.mayExecute(run)
 	}
 	// A background run has what the agent did without a prompt, so there is no request to finish. The exception is a run that
-	// brings the decision on an interrupt (Answers).
-	background := isBackgroundRun(run) && !runProgress.input.Answers()
+	// brings the decision on an interrupt (Resumes).
+	background := isBackgroundRun(run) && !runProgress.input.Resumes()
 	if err == nil && !background && !givesUp(&h.cfg, run, runProgress) {
 		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", runProgress.agentGotInput)
 		h.begin(held, task{agentGotInput: runProgress.agentGotInput})

@@ -31,8 +31,8 @@ type task struct {
 // run gets a new turn.
 func (h *Host) begin(run *heldRun, job task) {
 	if t := run.session.currentTurn(); t != nil {
-		// Answers says that the input has only a decision, and no new prompt.
-		if run.input.Answers() && t.applyDecision(run) {
+		// Resumes says that the input has only a decision, and no new prompt.
+		if run.input.Resumes() && t.applyDecision(run) {
 			return
 		}
 		// The cluster has cancelled the open interrupt in order to start this run. The waiting turn will get no decision, so it ends.

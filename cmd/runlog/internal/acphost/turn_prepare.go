@@ -93,7 +93,7 @@ func currentRecord(ctx context.Context, all *records, s *session, job task) (rec
 func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	var decision json.RawMessage
 	// The run's input resumes an interrupt.
-	if run.input.Answers() {
+	if run.input.Resumes() {
 		var err error
 		if decision, err = decisionIn(run); err != nil {
 			return nil, err
@@ -121,12 +121,12 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 // end as cancelled.
 func decisionIn(run *heldRun) (json.RawMessage, error) {
 	// params is the agent's permission request that has raised the interrupt.
-	interrupt, params := run.scribe.Asked()
-	status, payload, ok := run.input.AnswerTo(interrupt)
+	interrupt, params := run.scribe.LastInterrupt()
+	status, payload, ok := run.input.DecisionOn(interrupt)
 	if !ok {
 		return nil, client.ErrCancelRequested // the decision belongs to a turn that has ended
 	}
-	decision, err := translation.Answer(status, payload, params)
+	decision, err := translation.PermissionResponse(status, payload, params)
 	if err != nil {
 		return nil, &failure{codeInvalidDecision, err}
 	}
@@ -143,7 +143,7 @@ func closeUnfinishedWork(ctx context.Context, c *client.Client, run *heldRun) er
 	// The search for unfinished runs goes back to the last one in which the agent has finished a turn.
 	isEnd := completesTurn
 	// For a run with a decision, the search also ends at a stopped turn, so that the decision cannot apply to that turn's interrupt.
-	if run.input.Answers() {
+	if run.input.Resumes() {
 		isEnd = endsTurn
 	}
 	runs, err := runsAround(ctx, c, run.thread(), run.id(), isEnd)
@@ -176,8 +176,8 @@ func closeUnfinishedWork(ctx context.Context, c *client.Client, run *heldRun) er
 // resumesStoppedTurn reports whether run would continue a turn that was cancelled. That happens in a race: a cancel reaches an
 // earlier run, which ends with an interrupt before it notices, and run resumes that interrupt.
 func resumesStoppedTurn(run *heldRun, turnRuns runList) bool {
-	interrupt, _ := run.scribe.Asked()
-	return run.input.Answers() && slices.ContainsFunc(turnRuns, func(earlier event.Run) bool {
+	interrupt, _ := run.scribe.LastInterrupt()
+	return run.input.Resumes() && slices.ContainsFunc(turnRuns, func(earlier event.Run) bool {
 		return earlier.CancelRequested && interrupt == interruptID(earlier.RunID, earlier.Epoch)
 	})
 }

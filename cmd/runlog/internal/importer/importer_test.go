@@ -159,7 +159,7 @@ func TestIDs(t *testing.T) {
 
 func TestWildFiles(t *testing.T) {
 	staged(t, func(s *stage) {
-		asks := `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"input_required"}]}}`
+		raises := `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"input_required"}]}}`
 		decision := `,"input":{"resume":[{"interruptId":"i","status":"resolved"}]}`
 		files := []string{
 			s.file("broken", started("never", ""), finished, started("broken", ""), `{"type":`),
@@ -171,7 +171,7 @@ func TestWildFiles(t *testing.T) {
 			s.file("late", started("late", ""), `{"type":"RUN_ERROR","message":"x"}`, custom(1), finished),
 			s.file("twice", started("twice", ""), started("twice", ""), finished),
 			s.file("open", started("open", ""), custom(1), started("next", ""), finished),
-			s.file("approval", started("asks", ""), asks, started("answers", decision), finished, started("again", decision), finished),
+			s.file("approval", started("asks", ""), raises, started("answers", decision), finished, started("again", decision), finished),
 		}
 		problems := []string{"line 4: the event is cut short; nothing", "the file has no event", "no such file", "is a folder", `line 3: runs "outer" and "inner" write`}
 		s.load("", files, append(problems, "3 main t []", `3 sub t [it is inside run "main"`, "2 late t [2 events after the end of the run left out, from line 3]",
@@ -309,9 +309,9 @@ func TestInterruptFinishesTheRun(t *testing.T) {
 
 func TestDecisionCountsIfTheInterruptedRunGetsAnotherID(t *testing.T) {
 	staged(t, func(s *stage) {
-		const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}`
+		const raises = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}`
 		const decision = `,"input":{"resume":[{"interruptId":"i","status":"resolved","metadata":{"runlog.askedBy":"asks"}}]}`
-		must(s.try(s.Context(), "copy-", s.file("f", started("asks", ""), asks, started("answers", decision), finished)))
+		must(s.try(s.Context(), "copy-", s.file("f", started("asks", ""), raises, started("answers", decision), finished)))
 		if got := s.event("copy-answers", 0); !strings.Contains(got, `"resume":`) || !strings.Contains(got, `"runlog.recordedAskedBy":"asks"`) {
 			s.Error(got)
 		}

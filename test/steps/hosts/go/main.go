@@ -69,8 +69,8 @@ func main() {
 		case m.Drain != nil:
 			drains[m.Job](time.Duration(m.Drain.WithinMs) * time.Millisecond)
 		default:
-			if answer, ok := questions.LoadAndDelete(m.ID); ok {
-				answer.(chan string) <- m.Word
+			if response, ok := requests.LoadAndDelete(m.ID); ok {
+				response.(chan string) <- m.Word
 			}
 		}
 	}
@@ -88,9 +88,9 @@ func (d details) given() details {
 }
 
 var (
-	questions   sync.Map // a channel for the response, by the id of the request
-	questionIDs atomic.Int64
-	output      = log.New(os.Stdout, "", 0)
+	requests   sync.Map // a channel for the response, by the id of the request
+	requestIDs atomic.Int64
+	output     = log.New(os.Stdout, "", 0)
 )
 
 func (j job) tell(kind string, d details) {
@@ -99,12 +99,12 @@ func (j job) tell(kind string, d details) {
 }
 
 func (j job) ask(ctx context.Context, kind string, d details) (string, error) {
-	id, answer := questionIDs.Add(1), make(chan string, 1)
-	questions.Store(id, answer)
+	id, response := requestIDs.Add(1), make(chan string, 1)
+	requests.Store(id, response)
 	d["id"] = id
 	j.tell(kind, d)
 	select {
-	case word := <-answer:
+	case word := <-response:
 		return word, nil
 	case <-ctx.Done():
 		j.tell("stopped", d)

@@ -25,7 +25,7 @@ func serve(j job, o serveOptions) (drain func(within time.Duration)) {
 	}
 	go func() {
 		defer stop()
-		if err := host.Serve(ctx, connect(), o.answer); err != nil {
+		if err := host.Serve(ctx, connect(), o.runProgram); err != nil {
 			j.tell("done", details{"status": "broken", "error": err.Error()})
 			return
 		}
@@ -56,8 +56,8 @@ func (j job) summary(ctx context.Context, messages []client.Message, s *steps.St
 	return word, err
 }
 
-// answer performs the program in the input of a run.
-func (o serveOptions) answer(ctx context.Context, run event.Run) error {
+// runProgram performs the program in the input of a run.
+func (o serveOptions) runProgram(ctx context.Context, run event.Run) error {
 	if o.Declared {
 		return steps.TypedAgent[json.RawMessage, any](o.Agent).Agent(func(ctx context.Context, run event.Run, input json.RawMessage) (any, error) {
 			return nil, o.perform(ctx, run, input)

@@ -89,16 +89,16 @@ func relay(t *testing.T) (*Handoff, *httptest.Server) {
 func TestRequestOutlivesWorkers(t *testing.T) {
 	t.Parallel()
 	h, server := relay(t)
-	answered := make(chan string)
+	responded := make(chan string)
 	go func() {
 		resp, err := http.Post(server.URL+"/v1/acp/c", "application/json", strings.NewReader(`{"id":1}`))
 		if err != nil {
-			answered <- err.Error()
+			responded <- err.Error()
 			return
 		}
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)
-		answered <- fmt.Sprint(resp.StatusCode, string(body), err)
+		responded <- fmt.Sprint(resp.StatusCode, string(body), err)
 	}()
 	for i := range 3 {
 		got := make(chan struct{}, 10)
@@ -117,7 +117,7 @@ func TestRequestOutlivesWorkers(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		fmt.Fprintf(w, "whole %s", body)
 	})
-	if got := <-answered; got != `200whole {"id":1}<nil>` {
+	if got := <-responded; got != `200whole {"id":1}<nil>` {
 		t.Errorf("answered with %s", got)
 	}
 }

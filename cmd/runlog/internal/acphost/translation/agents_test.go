@@ -52,10 +52,10 @@ func (th *thread) play(l line) {
 	case l.Update != nil:
 		th.write(s.Update(l.Update)...)
 	case l.Question != nil:
-		th.write(s.Ask("t", string(s.run)+"-ask", l.Question)...)
+		th.write(s.RaiseInterrupt("t", string(s.run)+"-ask", l.Question)...)
 	case l.Answer != nil:
-		th.start(s.Continue(th.nextRun(), 1), AnswerInput("t", th.nextRun(), string(s.run)+"-ask", "resolved", l.Answer, nil))
-		th.scribe.Answered(l.Answer)
+		th.start(s.Continue(th.nextRun(), 1), ResumeInput("t", th.nextRun(), string(s.run)+"-ask", "resolved", l.Answer, nil))
+		th.scribe.Decided(l.Answer)
 	case l.Stop:
 		s.Stop()
 	case l.Error != nil:
@@ -179,18 +179,18 @@ func TestUpdatesCarryOnlyChanges(t *testing.T) {
 		running   = `"title":"sh","status":"in_progress","rawInput":{"n":1}`
 		ask       = `{"question":{"toolCall":{"toolCallId":"c","title":"rm","rawInput":{"path":"a"}},"options":[{"optionId":"y","kind":"allow_once"},{"optionId":"n","kind":"reject_once"}]}}`
 	)
-	answer := func(id string) string { return `{"answer":{"outcome":{"outcome":"selected","optionId":"` + id + `"}}}` }
+	decision := func(id string) string { return `{"answer":{"outcome":{"outcome":"selected","optionId":"` + id + `"}}}` }
 	for name, c := range map[string]struct{ lines, want string }{
 		"earlier output":     {call(running) + more(says("41 passed")) + more(done) + end, `call sh {"n":1}|result "41 passed"|RUN_FINISHED`},
 		"null for absent":    {call(running+","+says("out")) + more(done+`,"content":null,"rawInput":null,"title":null`) + end, `call sh {"n":1}|result "out"|RUN_FINISHED`},
 		"output and a code":  {call(running+","+says("out")) + more(done+`,"rawOutput":{"code":0}`) + end, `call sh {"n":1}|result "out\n{\"code\":0}"|RUN_FINISHED`},
 		"late input":         {call(running) + more(done+`,"rawInput":{"n":2}`) + end, `call sh {"n":2}|result ""|RUN_FINISHED`},
-		"input after answer": {ask + answer("y") + more(done+`,"rawInput":{"path":"b"}`) + end, `call rm {"path":"b"}|result ""|RUN_FINISHED`},
-		"title after answer": {ask + answer("y") + more(done+`,"title":"Shell: rm"`) + end, `call rm {"path":"a"}|result ""|RUN_FINISHED`},
+		"input after answer": {ask + decision("y") + more(done+`,"rawInput":{"path":"b"}`) + end, `call rm {"path":"b"}|result ""|RUN_FINISHED`},
+		"title after answer": {ask + decision("y") + more(done+`,"title":"Shell: rm"`) + end, `call rm {"path":"a"}|result ""|RUN_FINISHED`},
 		"late title":         {call(`"title":"Preparing"`) + more(done+`,"title":"Read a.txt"`) + end, `call Read a.txt {}|result ""|RUN_FINISHED`},
-		"only a question":    {ask + answer("y") + more(done+","+says("gone")) + end, `call rm {"path":"a"}|result "gone"|RUN_FINISHED`},
+		"only a question":    {ask + decision("y") + more(done+","+says("gone")) + end, `call rm {"path":"a"}|result "gone"|RUN_FINISHED`},
 		"only an update":     {more(done+`,"title":"ls",`+says("a")) + end, `call ls {}|result "a"|RUN_FINISHED`},
-		"silent rejection":   {ask + answer("n") + end, `call rm {"path":"a"}|result "The user rejected this call." {"failed":true}|RUN_FINISHED`},
+		"silent rejection":   {ask + decision("n") + end, `call rm {"path":"a"}|result "The user rejected this call." {"failed":true}|RUN_FINISHED`},
 		"an id used again": {call(`"title":"one",`+done+","+says("1")) + call(`"title":"two"`) + more(done+","+says("2")) + end,
 			`call one {}|result "1"|call two {}|result "2"|RUN_FINISHED`},
 		"a diff": {call(`"title":"edit","rawInput":{"n":1},"content":[{"type":"diff","path":"/a","oldText":"x\nold\ny\n","newText":"x\nnew\ny\n"}]`) + more(done+","+says("saved")) + end,

@@ -14,8 +14,8 @@ import (
 //	{"optionId":"yes"}
 //	{"approved":true}
 
-// CancelledAnswer is the response to a permission request on which nobody will decide.
-var CancelledAnswer = json.RawMessage(`{"outcome":{"outcome":"cancelled"}}`)
+// CancelledResponse is the response to a permission request on which nobody will decide.
+var CancelledResponse = json.RawMessage(`{"outcome":{"outcome":"cancelled"}}`)
 
 // errInvalidDecision describes the form of a decision.
 var errInvalidDecision = errors.New(`the payload must name one of the options: {"optionId":"…"}, or say {"approved":true} or {"approved":false}`)
@@ -30,11 +30,11 @@ type response struct {
 	} `json:"outcome"`
 }
 
-// Answer returns the response for the agent. status and payload are those of the interrupt's entry in input.resume. The payload
+// PermissionResponse returns the response for the agent. status and payload are those of the interrupt's entry in input.resume. The payload
 // must select an option that the agent has offered.
-func Answer(status string, payload, params json.RawMessage) (json.RawMessage, error) {
+func PermissionResponse(status string, payload, params json.RawMessage) (json.RawMessage, error) {
 	if status == "cancelled" {
-		return CancelledAnswer, nil
+		return CancelledResponse, nil
 	}
 	var given struct {
 		Outcome  json.RawMessage `json:"outcome"`

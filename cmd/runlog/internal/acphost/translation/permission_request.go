@@ -57,8 +57,8 @@ func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	return out
 }
 
-// Ask returns the events that end the run with the interrupt for a permission request. They close everything that is open.
-func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMessage) []event.Event {
+// RaiseInterrupt returns the events that end the run with the interrupt for a permission request. They close everything that is open.
+func (s *Scribe) RaiseInterrupt(thread event.ThreadID, interrupt string, params json.RawMessage) []event.Event {
 	out := s.Announce(params)
 	p := parsePermission(params)
 	fields := []any{"id", interrupt, "reason", "tool_call"}
@@ -90,14 +90,14 @@ func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMes
 	return append(out, event.Event{Raw: end})
 }
 
-// Asked returns the id of the turn's last interrupt, and the agent's request that has raised it.
-func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
+// LastInterrupt returns the id of the turn's last interrupt, and the agent's request that has raised it.
+func (s *Scribe) LastInterrupt() (interrupt string, params json.RawMessage) {
 	return s.lastInterrupt.id, s.lastInterrupt.params
 }
 
-// Answered marks the call of the last permission request as allowed or rejected. decision is the response that the agent gets. A
+// Decided marks the call of the last permission request as allowed or rejected. decision is the response that the agent gets. A
 // call that has its result already stays as it is.
-func (s *Scribe) Answered(decision json.RawMessage) {
+func (s *Scribe) Decided(decision json.RawMessage) {
 	o, ok := chosen(decision, s.lastInterrupt.params)
 	if c := s.lastInterrupt.call; ok && c != nil && c.resultMessageID == "" {
 		c.consent = allowed

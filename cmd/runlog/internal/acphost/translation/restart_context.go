@@ -38,12 +38,12 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 		var in Input
 		_ = json.Unmarshal(e.Input, &in) // a run without input resumes nothing
 		s.lastInterrupt.decision = nil
-		if status, payload, ok := in.AnswerTo(s.lastInterrupt.id); ok {
-			s.lastInterrupt.decision, _ = Answer(status, payload, s.lastInterrupt.params) // an invalid decision allows nothing
+		if status, payload, ok := in.DecisionOn(s.lastInterrupt.id); ok {
+			s.lastInterrupt.decision, _ = PermissionResponse(status, payload, s.lastInterrupt.params) // an invalid decision allows nothing
 		}
 	case e.Type == "CUSTOM" && e.Name == handedName:
 		// The host writes this event before it gives the run's input to the agent. So the decision counts as delivered from here on.
-		s.Answered(s.lastInterrupt.decision)
+		s.Decided(s.lastInterrupt.decision)
 	case e.Type == "RUN_FINISHED", e.Type == "RUN_ERROR":
 		s.recallEnd(e)
 	default:

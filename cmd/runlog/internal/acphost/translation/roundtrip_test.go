@@ -153,8 +153,8 @@ func sameJSON(a, b json.RawMessage) bool {
 func TestContinue(t *testing.T) {
 	first := NewScribe("r", 2)
 	first.Update(json.RawMessage(`{"sessionUpdate":"tool_call","toolCallId":"c","title":"rm","status":"pending"}`))
-	asked := first.Ask("t", "q", json.RawMessage(`{"sessionId":"s","toolCall":{"toolCallId":"c","rawInput":{"path":"/a"}},"options":[{"optionId":"yes","name":"Yes","kind":"allow_once"}]}`))
-	if got := string(asked[0].Raw); got != `{"type":"TOOL_CALL_ARGS","toolCallId":"c~2","delta":"{\"path\":\"/a\"}"}` {
+	raised := first.RaiseInterrupt("t", "q", json.RawMessage(`{"sessionId":"s","toolCall":{"toolCallId":"c","rawInput":{"path":"/a"}},"options":[{"optionId":"yes","name":"Yes","kind":"allow_once"}]}`))
+	if got := string(raised[0].Raw); got != `{"type":"TOOL_CALL_ARGS","toolCallId":"c~2","delta":"{\"path\":\"/a\"}"}` {
 		t.Errorf("the question closes the call with %s", got)
 	}
 	var end struct {
@@ -167,7 +167,7 @@ func TestContinue(t *testing.T) {
 			}
 		}
 	}
-	if err := json.Unmarshal(asked[len(asked)-1].Raw, &end); err != nil {
+	if err := json.Unmarshal(raised[len(raised)-1].Raw, &end); err != nil {
 		t.Fatal(err)
 	}
 	if q := end.Outcome.Interrupts[0]; q.Message != "rm" || q.ToolCallID != "c~2" || q.Metadata.ACP.ToolCall.ToolCallID != "c~2" {
@@ -180,8 +180,8 @@ func TestContinue(t *testing.T) {
 	}
 }
 
-func TestAnswer(t *testing.T) {
-	asked := json.RawMessage(`{"toolCall":{"title":"rm"},"options":[{"optionId":"ever","name":"Always","kind":"allow_always"},{"optionId":"yes","name":"Yes","kind":"allow_once"},{"optionId":"no","name":"No","kind":"reject_once"}]}`)
+func TestPermissionResponse(t *testing.T) {
+	request := json.RawMessage(`{"toolCall":{"title":"rm"},"options":[{"optionId":"ever","name":"Always","kind":"allow_always"},{"optionId":"yes","name":"Yes","kind":"allow_once"},{"optionId":"no","name":"No","kind":"reject_once"}]}`)
 	selected := func(id string) string { return `{"outcome":{"outcome":"selected","optionId":"` + id + `"}}` }
 	for _, c := range []struct{ status, payload, want string }{
 		{"resolved", selected("yes"), selected("yes")},
@@ -196,7 +196,7 @@ func TestAnswer(t *testing.T) {
 		{"resolved", `"yes"`, ``},
 		{"resolved", ``, ``},
 	} {
-		got, err := Answer(c.status, json.RawMessage(c.payload), asked)
+		got, err := PermissionResponse(c.status, json.RawMessage(c.payload), request)
 		if string(got) != c.want || (err != nil) != (c.want == "") {
 			t.Errorf("%s %s: %s, %v; want %s", c.status, c.payload, got, err, c.want)
 		}
@@ -210,7 +210,7 @@ func TestAnswer(t *testing.T) {
 		t.Fatalf("the table of answers cannot be read: %v", err)
 	}
 	for _, row := range table {
-		got, err := Answer("resolved", row.Payload, asked)
+		got, err := PermissionResponse("resolved", row.Payload, request)
 		if allows := err == nil && string(got) != selected("no"); allows != (row.Means == "yes" && row.FitsApproval) {
 			t.Errorf("%s: %s, %v", row.Payload, got, err)
 		}
@@ -295,7 +295,7 @@ func FuzzTranslation(f *testing.F) {
 		}
 		s := NewScribe("r", 2)
 		s.Recall(raw)
-		for _, e := range append(append(s.Update(raw), s.Update(raw)...), s.Ask("t", "q", raw)...) {
+		for _, e := range append(append(s.Update(raw), s.Update(raw)...), s.RaiseInterrupt("t", "q", raw)...) {
 			if !json.Valid(Fit(e, SmallEvent).Raw) {
 				t.Fatalf("%s is not JSON", e.Raw)
 			}
@@ -308,6 +308,6 @@ func FuzzTranslation(f *testing.F) {
 		if !json.Valid(in.Prompt()) {
 			t.Fatal("the prompt is not JSON")
 		}
-		_, _ = Answer("resolved", raw, raw)
+		_, _ = PermissionResponse("resolved", raw, raw)
 	})
 }

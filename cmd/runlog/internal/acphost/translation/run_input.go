@@ -61,9 +61,9 @@ func UnpromptedInput(thread event.ThreadID, run event.RunID, signature string) j
 	return object("threadId", string(thread), "runId", string(run), "messages", []string{}, "forwardedProps", object("acp", r))
 }
 
-// AnswerInput returns the input of the run that resumes an interrupt. request is the prompt of the turn. It is nil if no
+// ResumeInput returns the input of the run that resumes an interrupt. request is the prompt of the turn. It is nil if no
 // client of the host sent one.
-func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status string, payload json.RawMessage, request *Request) json.RawMessage {
+func ResumeInput(thread event.ThreadID, run event.RunID, interrupt, status string, payload json.RawMessage, request *Request) json.RawMessage {
 	decision := []any{"interruptId", interrupt, "status", status}
 	if len(payload) > 0 {
 		decision = append(decision, "payload", payload)
@@ -75,15 +75,15 @@ func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status strin
 	return object(fields...)
 }
 
-// Answers reports whether the run only carries a decision on an interrupt, and no new prompt of an ACP client. Messages in the input
+// Resumes reports whether the run only carries a decision on an interrupt, and no new prompt of an ACP client. Messages in the input
 // of such a run are the earlier conversation.
-func (in Input) Answers() bool {
+func (in Input) Resumes() bool {
 	r := in.ForwardedProps.ACP
 	return len(in.Resume) > 0 && (r == nil || absent(r.Prompt))
 }
 
-// AnswerTo returns the decision on an interrupt. An AG-UI client resumes all open interrupts at once.
-func (in Input) AnswerTo(interrupt string) (status string, payload json.RawMessage, ok bool) {
+// DecisionOn returns the decision on an interrupt. An AG-UI client resumes all open interrupts at once.
+func (in Input) DecisionOn(interrupt string) (status string, payload json.RawMessage, ok bool) {
 	for _, r := range in.Resume {
 		if r.InterruptID == interrupt {
 			return r.Status, r.Payload, true

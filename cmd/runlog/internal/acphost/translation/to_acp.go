@@ -96,9 +96,9 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 	var out []json.RawMessage
 	switch e.Type {
 	case "RUN_STARTED":
-		// Answers reports a run that only brings a decision on an interrupt. Such a run has no new message of the user.
+		// Resumes reports a run that only brings a decision on an interrupt. Such a run has no new message of the user.
 		var blocks []json.RawMessage
-		if in := r.started(e.Input); !in.Answers() {
+		if in := r.started(e.Input); !in.Resumes() {
 			_ = json.Unmarshal(in.Prompt(), &blocks) // a prompt that is not a list has no blocks
 		}
 		for _, b := range blocks {
@@ -113,8 +113,8 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 	return out
 }
 
-// Question converts an interrupt back to the agent's permission request. It returns nil if the interrupt is not from the agent.
-func (r *Reader) Question(interrupt json.RawMessage) json.RawMessage {
+// PermissionRequest converts an interrupt back to the agent's permission request. It returns nil if the interrupt is not from the agent.
+func (r *Reader) PermissionRequest(interrupt json.RawMessage) json.RawMessage {
 	var q loggedInterrupt
 	_ = json.Unmarshal(interrupt, &q) // on an error, there is no request
 	return r.request(q)
