@@ -1,8 +1,8 @@
 // Package event defines the terms and types that programs share with runlog: identifiers, events and their parsed
 // headers, the batches that hosts append, runs as readers see them, and every refusal that the state machine can return.
-// What only nodes need is in the subpackages, such as the commands that travel through Raft and the grammar of a run.
+// What programs do not need is in the subpackages, such as the commands that travel through Raft and the grammar of a run.
 //
-// Of runlog's packages, it imports only event/encoding, event/scan and internal/rawjson. Nothing in it reads a clock, a random
+// Of runlog's packages, it imports only event/encoding and event/scan. Nothing in it reads a clock, a random
 // source or the environment, so all of it can be used in Apply.
 //
 // An event's JSON is kept as the bytes that its host sent ([Event.Raw]). The node that receives an event parses once

@@ -174,7 +174,7 @@ func resumeOf(choices []choice, raised []event.Interrupt) (resume []resumeEntry,
 		}
 	}
 	if len(lacking) > 0 {
-		return nil, fmt.Errorf("the raised of a run are decided together, and these have no decision: %q", lacking)
+		return nil, fmt.Errorf("the interrupts of a run are decided together, and these have no decision: %q", lacking)
 	}
 	return resume, nil
 }

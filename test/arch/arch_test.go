@@ -17,7 +17,7 @@ const module = "github.com/runlog/runlog/"
 // engine has the folders of a node, from the binary down to the vocabulary. Each imports only those after it.
 var engine = []string{"cmd", "server", "gateway", "raftlog", "fsm", "projection", "event"}
 
-// nodeFolders are the parts of event that only nodes and the binary need.
+// nodeFolders are the parts of event that the client does not import itself.
 var nodeFolders = []string{
 	"event/accesskey", "event/childrun", "event/command", "event/grammar", "event/imports", "event/interrupts", "event/reads", "event/retries",
 }
