@@ -1,5 +1,6 @@
 """A tool that was given `durable_tools` must not run without it."""
 
+import copy
 from typing import Any
 
 import pytest
@@ -43,6 +44,14 @@ async def test_another_graph_may_have_the_tool_without_the_wrapper(stage: Stage)
     await stage.turn(runs(chat(tools=ToolNode([mail], awrap_tool_call=durable_tools(no_repeat=[mail])))), "!mail")
     await stage.turn(runs(chat(tools=ToolNode([mail]))), "!mail")
     assert ledger.entries("mail") == ["mail", "mail"]
+
+
+async def test_a_copy_of_a_node_takes_no_tools_from_it(stage: Stage) -> None:
+    mail = mailer()
+    copied = copy.deepcopy(ToolNode([mail], awrap_tool_call=durable_tools()))
+    await stage.turn(runs(chat(tools=ToolNode([mail]))), "!mail")
+    outcome = await stage.turn(runs(chat(tools=ToolNode([*copied.tools_by_name.values()]))), "!mail", "failed")
+    assert ("mail was given durable_tools" in str(outcome.error), ledger.entries("mail")) == (True, ["mail"])
 
 
 async def test_no_repeat_holds_for_the_whole_graph(stage: Stage) -> None:

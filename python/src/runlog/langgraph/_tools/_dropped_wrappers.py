@@ -29,6 +29,10 @@ class DurableToolsByName(dict[str, BaseTool]):
         self._record_read()
         return super().items()
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy of the node keeps its wrapper, so copying is no read. The default would call `items`."""
+        return type(self), (dict(super().items()),)
+
     def _record_read(self) -> None:
         if not var_child_runnable_config.get():  # a running node reads its own tools
             _taken_tools.update({id(tool): tool for tool in super().values()})
