@@ -71,6 +71,8 @@ class Leases:
 
     def lease_fields(self) -> JsonObject:
         """Returns the fields that each request for a lease has."""
+        # A host that cannot renew must fail before it gets a run. Otherwise another would repeat its running step.
+        self._renewer.prepare()
         return {"holder": self._holder, "leaseMs": milliseconds(self.lease)}
 
     async def acquire(

@@ -31,11 +31,17 @@ class Renewer:
         self._held_runs = held_runs
         self._stopped = threading.Event()
         self._thread: threading.Thread | None = None
+        self._http: httpx.Client | None = None
 
     @property
     def is_stopped(self) -> bool:
         """Whether `stop` was called."""
         return self._stopped.is_set()
+
+    def prepare(self) -> httpx.Client:
+        """Makes the thread's HTTP client. That imports libraries, so it can raise."""
+        self._http = self._http or self._nodes.blocking_client()
+        return self._http
 
     def start(self, holder: str) -> None:
         """Starts the thread, unless that was done before."""
@@ -57,7 +63,7 @@ class Renewer:
             await asyncio.sleep(0.002)
 
     def _renew_forever(self, holder: str) -> None:
-        with self._nodes.blocking_client() as http:
+        with self.prepare() as http:
             while not self._stopped.wait(self._interval):
                 held_runs = list(self._held_runs.copy().values())
                 for first in range(0, len(held_runs), _RENEWALS_PER_REQUEST):
