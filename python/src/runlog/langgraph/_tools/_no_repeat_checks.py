@@ -58,7 +58,8 @@ class UnwrappedTools:
         if name in self.dropped.get(str(namespace), ()):
             return ValueError(
                 f"the tool {name} was given durable_tools, but the graph runs it in a new ToolNode without that. "
-                "With create_supervisor, add the handoff tools to your ToolNode"
+                "With create_supervisor, add the handoff tools to your ToolNode. "
+                "If this node should have no wrapper, give it a copy: tool.model_copy()"
             )
         if name in self._no_repeat and not is_in_step:
             return ValueError(f"no_repeat cannot protect the tool {name} in a node without durable_tools")
