@@ -36,7 +36,10 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
     messages?: ModelMessage[];
     /** The tools that must not run again if a host was lost while they ran. */
     noRepeat?: Array<NoInfer<keyof Tools & string>>;
-    /** Reads the inbox before each model call. So the model gets the messages that the user sends during the reply. */
+    /**
+     * Reads the inbox before each model call. So the model gets the messages that the user sends during the reply,
+     * without their `body`. It interrupts no call. A message during the last model call becomes the next turn.
+     */
     steer?: boolean;
   };
 
@@ -47,6 +50,17 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
  *
  * The result of a tool is stored as JSON. Readers get bytes as base64, and a BigInt as a string. `toModelOutput` gets
  * both back, and also `Date`, `URL`, `Map` and `Set`. An instance of another class becomes a plain object.
+ *
+ * A callback can mask a tool's output. Readers and later turns get the output after `onToolExecutionEnd`, `onChunk` and
+ * `onStepEnd`. With `onStepEnd`, that is after all tools of the reply. If one of them throws, its results are withheld.
+ * The SDK ignores that exception, so in this turn the model gets the output as it is.
+ *
+ * Limits:
+ * - Two calls at once in one run are a TypeError. Inside a tool, call the SDK directly. Its tokens count.
+ * - The model does not get what `step.inbox` takes, so return it from the tool.
+ * - `prepareStep` can return a model, but not the name of one. Middleware of the model also sees `raw` parts.
+ * - The generated files of a reply, except the largest, must fit into 1 MiB as base64.
+ * - `toolApproval` is a TypeError with version 6 of `ai`, which ignores it.
  */
 export declare function invoke<
   Tools extends ToolSet,
@@ -146,6 +160,21 @@ export interface RunlogTransport {
  * Returns the transport for `useChat`. The id of a chat is the id of its thread. A host executes its runs with `serve`.
  * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each reply behind all messages
  * that were sent before it began.
+ *
+ * The frontend sends its initial messages, and the changes of `setMessages`, with the next message. A change of an
+ * earlier message begins a new branch. Changes of only metadata or data parts are not sent. An edit during a reply
+ * fails with `thread_busy`, and an edit together with an approval is a TypeError.
+ *
+ * A queued message cancels an interrupt of the reply in progress. An edit of a queued message removes the later ones.
+ * `stop()` cancels only the reply in progress. If a request decides only some of the calls, the others are denied. An
+ * approval runs a tool only if the log has its interrupt, because a browser could make one up. After
+ * `interrupt_outdated`, reload the chat.
+ *
+ * A call of a frontend's tool stays `input-available` until its output, also after later turns. The next request
+ * delivers such a *late output*. While a reply runs, that request must have a user message. `sendAutomaticallyWhen`
+ * sends none with the SDK's conditions, so call `chat.sendMessage()` without arguments. If two tabs send an output, the
+ * first stays. A late output is ignored if its call has an interrupt, if its run was stopped or has failed, or if the
+ * call is a copy, as after an import or an edit.
  */
 export declare function chatTransport<Message extends UIMessage = UIMessage>(
   log: PageClient,
@@ -197,9 +226,17 @@ export interface SavedAnswer<Message extends UIMessage = UIMessage> {
 
 export interface ChatResponseOptions
   extends HidingOptions, WaitOptions, Omit<AskOptions, "threadId" | "parentRunId" | "newBranch" | "independent"> {
-  /** The id of the reply to a user message. Resumes and approvals keep it. The default is a new UUID. */
+  /**
+   * The id of the reply to a user message. Resumes and approvals keep it. The default is a new UUID. If you repeat a
+   * `key`, repeat this, too.
+   */
   answerId?: string;
-  /** Becomes `run.input.forwardedProps`. */
+  /**
+   * Becomes `run.input.forwardedProps`.
+   *
+   * An approval that bypasses the route has none. `run.firstInput` then has that of the turn's first run. If a user has
+   * sent a new message instead of a decision, that is still the run of the interrupted turn.
+   */
   body?: object;
   /** Cancels the run when it aborts. `request.signal` also aborts at a reload. */
   stopWith?: AbortSignal;
@@ -208,12 +245,19 @@ export interface ChatResponseOptions
   /**
    * `messages` are the rows of your table. The conversation gains those that it lacks, and they start a new retention
    * time.
+   *
+   * Pass all rows, and load them before an edit deletes some. Only ids are compared, so a logged message stays even if
+   * its row has changed or is gone. Above 16 MiB, only the newest turns are copied. System messages need `trusted`. If
+   * an edit fails after your route has saved it, the model keeps the replaced messages until the user sends it again.
    */
   fromTable?: boolean;
   /**
    * `messages` are the whole list of the frontend. A user message follows the message before it in that list, on any
    * branch of the thread. So a stale tab begins a branch, too. An unknown id changes nothing. It cannot be used with
    * `message` or `fromTable`.
+   *
+   * A new or purged thread imports the earlier messages. Otherwise they keep their logged content, and an approval in
+   * them runs no tool. Approvals and tool outputs continue only the newest branch.
    */
   fromPage?: boolean;
 }
@@ -223,6 +267,10 @@ export interface ChatResponseOptions
  * `messages` need the option `fromPage` or `fromTable`, or it throws. `message` follows `messages`. A user message
  * cancels the open reply. A mistake of the frontend gives the status 400, 403 or 413. If `messages` come from your
  * table, give those of the frontend as `posted`. Only the outputs of the frontend's tools are read from them.
+ *
+ * An outdated approval gives 409, and an invalid decision 422. If a tool of the cancelled reply ignores its signal, the
+ * next reply can begin 10 s later. An edit replaces all later messages, including queued ones, so delete their rows
+ * yourself. Progress does not stay in `message.parts`, and replies have no metadata.
  */
 export declare function chatResponse(
   log: PageClient,
@@ -233,6 +281,8 @@ export declare function chatResponse(
 /**
  * Streams a reply from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end
  * (default: 60,000). Otherwise the status is 204.
+ *
+ * The frontend's `onData` is called again. So is `onToolCall`, except for a tool whose output runlog has.
  */
 export declare function resumeResponse(log: PageClient, id: string, options?: ResumeResponseOptions): Promise<Response>;
 
@@ -243,6 +293,10 @@ export declare function stopChat(log: PageClient, id: string, options?: WaitOpti
  * Returns the reply as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`,
  * and throws if that is undefined. `earlier` has new versions of the earlier replies whose open calls have got an
  * output or a denial, oldest first. `previous` is the last of them.
+ *
+ * Store the reply behind the row `questionId`, unless that row is gone. Keep the highest `version`. It begins at 1
+ * again in a forgotten thread. To save failed replies, too, add `"failed"` to `on` of `run.defer`. A retry then needs
+ * `force`. With `steer`, this returns only the reply to the last message.
  */
 export declare function answerOf<Message extends UIMessage = UIMessage>(
   log: PageClient,
@@ -266,6 +320,10 @@ export declare function answerOf<Message extends UIMessage = UIMessage>(
  * The finish reason `error` fails the run, and a call that needs an approval ends it as `waiting`. Attempts that the
  * SDK resets, calls that are cut off, and arguments from before a repair are withdrawn. Data, files and sources become
  * CUSTOM events. The id of a data part is in `metadata["ai-sdk"].id`.
+ *
+ * Give it the result of `streamText`, so that it hides the exceptions of tools. A UI message stream is recorded with
+ * the error texts that you would send to a browser. Of its usage, only `totalUsage` or `usage` in the message's
+ * metadata counts, without a model and at the standard tier.
  */
 export declare function agentEvents(
   stream:

@@ -956,6 +956,21 @@ export interface AskOptions<Name = string> {
   signal?: AbortSignal;
 }
 
+/**
+ * The options of `submit`, which compares the frontend's list with the thread.
+ *
+ * A replacement cancels the open and queued runs, unless the ticket sets `onBusy` to `allow` or `reject`. It cancels
+ * the interrupts of the replaced turns, so the agent's input can have both `messages` and `resume`. A request with a
+ * decision or a `parentRunId` replaces nothing. An edit of a queued message cancels only that message and the later
+ * ones.
+ *
+ * Tool results are sent for the calls that a finished run has left open. A result is ignored if its call has an
+ * interrupt, or if that run was stopped or has failed. While that run is open, a list with only new results gets
+ * `thread_busy`. If staff approve another call of the same reply, the model does not get the result of the frontend's
+ * tool.
+ *
+ * An empty thread also gets the earlier messages, unless it was deleted. They must fit into one request.
+ */
 export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "startAt" | "newBranch" | "independent"> {
   threadId: string;
   /**

@@ -22,6 +22,14 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * Inside a step or a tool, pass that step. If a tool uses the `fetch` of its run without `silent`, the run fails with
  * `wrong_client` before the request. The host warns of other requests from inside a step.
  *
+ * A stream without `finish_reason` counts as complete after `[DONE]`, so set `include_usage: true` to notice a cut
+ * text. Run a built-in tool such as a shell in a step. With `background: true`, poll with `responses.retrieve` and
+ * `run.sleep` in the same run. Bedrock works only for Claude, without Converse and without a stream. Send its other
+ * requests inside a step.
+ *
+ * If a request's last user message has changed on a new host, the run fails with `steps_diverged`. Inside an unfinished
+ * step, the new request is sent instead, unless a step, a wait or a tool began after the old one.
+ *
  * @example
  * const openai = shared.withOptions({ fetch: fetchFor(run) });
  */
@@ -54,6 +62,10 @@ export interface DurableFetchOptions {
  *
  * If the run's last reply calls a bound tool, and that call gets no step, no result and no interrupt, the run fails
  * with `tool_call_skipped`. See `leaveCallsOpen`.
+ *
+ * Bind the function that goes into a queue, because the queue can call it in the async context of another user's run. A
+ * replay waits for all recorded calls, so wait for a shared limiter inside the step. If a process has two copies of
+ * this package, give them the same version.
  *
  * @example
  * await bindToRun(charge, run)(args, { toolCallId });
@@ -91,6 +103,9 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
  * the id. The tool throws `not_approved` if that call has an interrupt, and this run lacks the approval. The run fails
  * with `unclear_decision` if the decision is neither a yes nor a denial, such as "no". It fails with
  * `edit_not_supported` if the decision has `editedArgs`, and the tool gets the original arguments.
+ *
+ * The exception of a tool that is not durable, or of code around a durable one, is hidden from readers only if the next
+ * request marks its result as an error. OpenAI's APIs have no such mark.
  *
  * @example
  * const charge = durableTool("charge", ({ euros }: { euros: number }, { key }) => pay(euros, key));
@@ -152,6 +167,9 @@ export interface HistoryOptions {
  * reply has it. The calls of earlier runs have the results that this run has given them so far. `maxChars` does not
  * count those. If the run's decision on an interrupt is a denial (see `durableTool`) or a cancel, that call gets the
  * result `{"status":"denied"}`.
+ *
+ * A rejected file in a tool's result is not replaced. To continue such a chat, edit the user message before that call.
+ * The current time in a system prompt counts as a change, so Claude then loses its thinking.
  *
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });

@@ -21,5 +21,9 @@ export interface RunlogConnection {
 /**
  * Returns a connection to the threads of a cluster. The host finds the `forwardedProps` and `tools` of the frontend in
  * `run.input`. A connection remembers what it has shown, so two views of one thread each need their own.
+ *
+ * `stop()` cancels the run. `reload()` and an edit begin a new branch. If a user message is rejected with `too_large`,
+ * later requests leave it out. TanStack AI chooses run ids itself, so on a secure cluster give all clients the option
+ * `tenant`.
  */
 export declare function runlogConnection(log: PageClient): RunlogConnection;

@@ -24,6 +24,13 @@ export interface InvokeOptions extends LoopOptions {
  * Runs TanStack's `chat` with steps: each call of the model and of a tool is one. If the host dies, the next one
  * continues, and no finished call runs again. The context of a tool has its `step`. Resolves with the text of the
  * model.
+ *
+ * Readers get what `chat` yields, after your middleware. Its custom events near a crash can be lost or repeated. They
+ * get a tool's result after `onAfterToolCall`. With `onChunk` or `onToolPhaseComplete`, they get it after all tools of
+ * the reply, so a Stop during a tool withholds the results of the finished ones.
+ *
+ * A reply that reaches the limit of tokens completes the run with the `finishReason` `length`, and a refusal with
+ * `content-filter`. A reopened interrupt asks again about all tools of its turn.
  */
 export declare function invoke(
   run: RecordContext,

@@ -1,6 +1,9 @@
 """Agno, with `session_state` and `requires_confirmation`. All tools are durable.
 
 pip install agno openai
+
+Copy turn.py, too. Any other pause fails the run. A tool's result is stored as text, so a picture fails the run. Agno
+replaces each HTTP client that is not an `httpx.AsyncClient`.
 """
 
 import asyncio

@@ -1,6 +1,8 @@
 """An agent of CrewAI. It keeps nothing between two kickoffs, so the transcript is its whole history.
 
 pip install crewai
+
+`conversational`, `state` and `tools_requiring_approval` fail the run. A `Crew` takes no history.
 """
 
 import asyncio

@@ -1,6 +1,9 @@
 """LiteLLM in your own loop. It has no state and no approvals, so the transcript is its whole history.
 
 pip install litellm
+
+LiteLLM ignores the client for Gemini, OpenRouter and DeepSeek. For Anthropic and Gemini, pass its `AsyncHTTPHandler`
+with the transport. Never set `aclient_session`: it is global, and mixes up users.
 """
 
 import asyncio

@@ -1,6 +1,9 @@
 """LlamaIndex, with the store of its `Context` and `wait_for_event`. All tools are durable.
 
 pip install llama-index-core llama-index-llms-openai
+
+Copy turn.py, too. A tool can wait once, and gets "yes" or "no". Tools run one after another. A tool's result is stored
+as text, so a picture fails the run. The streams have no tokens, so the sums are incomplete.
 """
 
 import asyncio

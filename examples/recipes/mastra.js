@@ -2,6 +2,13 @@
 //
 //   npm install @mastra/core @mastra/memory @ai-sdk/openai zod
 //   OPENAI_API_KEY=… RUNLOG_SERVER=http://127.0.0.1:4437 node mastra.js
+//
+// Mastra's reasoning, working memory and waiting call are kept with `run.recall`, so they follow an edit. Limits:
+// - Mastra's context is the third argument of a durable tool.
+// - The model gets the whole chat, and not `lastMessages`.
+// - Working memory belongs to one thread, and readers see its updates as tool calls.
+// - A tool that calls `suspend` or `requestContext.set` fails.
+// - An approval that comes with or after a new message fails the run.
 import process from "node:process";
 import { createOpenAI } from "@ai-sdk/openai";
 import { Agent } from "@mastra/core/agent";

@@ -1,6 +1,9 @@
 """Microsoft Agent Framework, with its session and `approval_mode`. All tools are durable.
 
 pip install agent-framework-core agent-framework-openai
+
+Copy turn.py, too. Put `DurableTools` before your other middleware. Attachments are not read. A tool's result is stored
+as text, so a picture fails the run.
 """
 
 import asyncio

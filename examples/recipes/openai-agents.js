@@ -2,6 +2,13 @@
 //
 //   npm install @openai/agents openai zod
 //   OPENAI_API_KEY=… RUNLOG_SERVER=http://127.0.0.1:4437 node openai-agents.js
+//
+// The active agent and your state are kept with `run.recall`. Limits:
+// - A tool gets a frozen state. Change the state in the tool's `update`.
+// - If a call has no decision yet, the model reads that it waits.
+// - After an approved call, the model always replies, whatever `toolUseBehavior` says.
+// - A handoff's `inputFilter` holds only in its own run.
+// - The approval requests of inner agents are ignored.
 import process from "node:process";
 import { Agent, OpenAIProvider, RunContext, Runner, tool } from "@openai/agents";
 import { runToolInputGuardrails, runToolOutputGuardrails } from "@openai/agents";

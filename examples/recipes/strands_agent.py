@@ -1,6 +1,10 @@
 """Strands, with its state and its interrupts. All tools are durable, also those of an `MCPClient`.
 
 pip install strands-agents openai
+
+Copy turn.py, too. An interrupt gets `True` or `False`. Of `invocation_state`, a new host restores only `request_state`.
+With `client_args`, the run fails after the tool has run. The model for Bedrock takes no transport. Attachments are not
+read.
 """
 
 import asyncio

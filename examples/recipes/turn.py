@@ -6,6 +6,9 @@ A private list has the history of the complete turns, then the session that wait
 
 The history has `length` items, and covers the user message `seen` with its replies. All later messages come from the
 transcript. So a chat goes on after a Stop, a failure, or a turn of another program.
+
+The framework resumes when each call has a decision. An approval fails the run if it has edits, or comes with or after a
+new message.
 """
 
 import os

@@ -1,23 +1,25 @@
 // The guide's FastAPI chat, with uvicorn.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { after, before, test } from "node:test";
 import { kill, until } from "../../js/tests/stage.js";
-import { commandWith, followGuide } from "./guide.js";
+import { applySection, commandWith } from "./guide.js";
 import { startStage } from "./stage.js";
 
 const python = join(import.meta.dirname, "../../python");
 const PATH = execFileSync(join(python, "check"), ["newest", "printenv", "PATH"], { encoding: "utf8" }).trim();
 const stage = await startStage({ PATH, PYTHONPATH: join(python, "src") });
-const serve = () => stage.serve(commandWith("uvicorn main:app"));
+const serve = () => stage.serve(commandWith("your-app.md", "uvicorn main:app"));
 /** @type {Awaited<ReturnType<typeof serve>>} */
 let server;
 
 before(async () => {
-  followGuide("FastAPI", "fastapi", stage.dir);
+  cpSync(join(import.meta.dirname, "fastapi"), stage.dir, { recursive: true });
+  applySection("your-app.md", "FastAPI", stage.dir);
   stage.db.exec("CREATE TABLE messages (chat TEXT, id TEXT, text TEXT, PRIMARY KEY (chat, id))");
   server = await serve();
 });

@@ -1,29 +1,40 @@
-// The code and the commands of docs/howto/your-app.md.
+// The code and the commands of the guides in docs/howto.
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-const guide = readFileSync(join(import.meta.dirname, "../../docs/howto/your-app.md"), "utf8");
+/** @param {string} page */
+const read = (page) => readFileSync(join(import.meta.dirname, "../../docs/howto", page), "utf8");
 
 /**
- * Copies a plain app, and makes the changes of a section.
- * @param {string} heading
- * @param {string} app a folder beside this file
+ * Copies the plain Next.js chat, and ports it.
  * @param {string} dir
+ * @param {{ keepsTable: boolean }} options
  */
-export function followGuide(heading, app, dir) {
-  cpSync(join(import.meta.dirname, app), dir, { recursive: true });
-  applySection(heading, dir);
+export function portChat(dir, { keepsTable }) {
+  cpSync(join(import.meta.dirname, "next"), dir, { recursive: true });
+  applySection("ai-sdk.md", "Port a Next.js chat", dir);
+  if (keepsTable) applySection("your-app.md", "Next.js", dir);
 }
 
 /**
+ * Returns the section of a guide whose heading begins with a text.
+ * @param {string} page
+ * @param {string} heading
+ */
+export const sectionOf = (page, heading) =>
+  read(page)
+    .split("\n## ")
+    .find((text) => text.startsWith(heading)) ?? assert.fail(`${page} lacks ${heading}`);
+
+/**
  * Makes the changes of a section in an app. The first line of each block names its file.
+ * @param {string} page
  * @param {string} heading
  * @param {string} dir
  */
-export function applySection(heading, dir) {
-  const section = guide.split("\n## ").find((text) => text.startsWith(heading)) ?? "";
-  for (const [, language, name, code] of section.matchAll(/^```(\w+)\n\S+ (\S+)\n(.*?)^```/gms)) {
+export function applySection(page, heading, dir) {
+  for (const [, language, name, code] of sectionOf(page, heading).matchAll(/^```(\w+)\n\S+ (\S+)\n(.*?)^```/gms)) {
     const file = join(dir, name);
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, language === "diff" ? patched(readFileSync(file, "utf8"), code) : code);
@@ -49,13 +60,20 @@ function patched(text, diff) {
 /** The tables of the Next.js chat, with the columns that the guide adds. */
 export const schema =
   readFileSync(join(import.meta.dirname, "next/schema.sql"), "utf8") +
-  [...guide.matchAll(/`(\w+ (?:INTEGER|TEXT)[^`]*)`/g)]
+  [...read("your-app.md").matchAll(/`(\w+ (?:INTEGER|TEXT)[^`]*)`/g)]
     .map(([, column]) => `ALTER TABLE messages ADD ${column};`)
     .join("");
 
 /**
  * Returns the words of the first line that has this text, without npx.
+ * @param {string} page
  * @param {string} text
  */
-export const commandWith = (text) =>
-  (guide.split("\n").find((line) => line.includes(text)) ?? assert.fail(text)).replace("npx ", "").split(" ");
+export const commandWith = (page, text) =>
+  (
+    read(page)
+      .split("\n")
+      .find((line) => line.includes(text)) ?? assert.fail(text)
+  )
+    .replace("npx ", "")
+    .split(" ");

@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../../js/index.js";
 import { seedOffset, startCluster } from "../../js/tests/stage.js";
-import { followGuide } from "./guide.js";
+import { portChat } from "./guide.js";
 import { openSQLite, startPostgres } from "./life/databases.js";
 import { Life } from "./life/life.js";
 
@@ -30,7 +30,7 @@ const cluster = await startCluster({ single: true });
 const [node] = cluster.urls;
 const log = runlog(node);
 const app = join(cluster.dir, "app");
-followGuide("Next.js", "next", app);
+portChat(app, { keepsTable: true });
 console.error = () => {}; // hosts report each failure of the model
 
 let next = first;

@@ -7,18 +7,18 @@ import { isDeepStrictEqual } from "node:util";
 import { chromium } from "playwright-core";
 import { kill, until } from "../../js/tests/stage.js";
 import { launchOptions, small } from "../browser/chromium.mjs";
-import { commandWith, followGuide, schema } from "./guide.js";
+import { commandWith, portChat, schema } from "./guide.js";
 import { startStage } from "./stage.js";
 /** @import { Page } from "playwright-core" */
 
 const stage = await startStage({ NEXT_TELEMETRY_DISABLED: "1", PATH: `node_modules/.bin:${process.env.PATH}` });
 const browser = await chromium.launch(launchOptions);
-const serve = () => stage.serve([...commandWith("next start"), "--hostname", "127.0.0.1"]);
+const serve = () => stage.serve([...commandWith("ai-sdk.md", "next start"), "--hostname", "127.0.0.1"]);
 /** @type {import("node:child_process").ChildProcess} */
 let server;
 
 before(async () => {
-  followGuide("Next.js", "next", stage.dir);
+  portChat(stage.dir, { keepsTable: true });
   stage.db.exec(schema);
   // Turbopack follows no link out of a project
   await stage.run(["cp", "-RP", join(import.meta.dirname, "node_modules"), "."]);
@@ -26,7 +26,7 @@ before(async () => {
   mkdirSync(join(stage.dir, "node_modules/@runlog/client"), { recursive: true });
   await stage.run(["tar", "xzf", "client.tgz", "--strip-components=1", "-C", "node_modules/@runlog/client"]);
   await stage.run(["cp", "-R", join(import.meta.dirname, "../../node_modules"), "node_modules/@runlog/client"]);
-  await stage.run(commandWith("next build"));
+  await stage.run(commandWith("ai-sdk.md", "next build"));
   server = await serve();
 });
 after(async () => {
@@ -39,13 +39,19 @@ after(async () => {
  * @param {string} city
  * @param {() => void} [prepare] runs in the tab
  */
-async function ask(city, prepare) {
+async function send(city, prepare) {
   const tab = await browser.newPage(small);
   tab.setDefaultTimeout(180_000);
   if (prepare) await tab.addInitScript(prepare);
   await Promise.all([tab.waitForResponse(/stream$/), tab.goto(`${stage.url}/login`)]);
   await tab.getByRole("textbox").fill(city);
   await tab.keyboard.press("Enter");
+  return tab;
+}
+
+/** @type {typeof send} */
+async function ask(city, prepare) {
+  const tab = await send(city, prepare);
   await tab.getByText(`Searching ${city}`).waitFor();
   return tab;
 }
@@ -166,4 +172,20 @@ test("only the owner can ask, resume and stop, and a stop keeps the text", async
   await shows(tab, "streaming", "Braga", "Take");
   await tab.getByRole("button", { name: "Stop" }).click();
   await endsWith(tab, "Braga", "Take");
+});
+
+test("an approval outlasts a deploy, and its tool has the key of its step", async () => {
+  const tab = await send("Palace");
+  await tab.getByRole("button", { name: "Approve" }).waitFor();
+  await kill(server, "SIGTERM");
+  server = await serve();
+  await Promise.all([tab.waitForResponse(/stream$/), tab.reload()]);
+  await shows(tab, "ready", "Palace", "");
+  assert.equal(stage.callsOf("/pay/Palace").length, 0);
+  await tab.getByRole("button", { name: "Approve" }).click();
+  const payment = await stage.call("/pay/Palace");
+  assert.ok(payment.req.headers.key);
+  payment.end("paid");
+  (await stage.call("/model/Palace")).end("It is booked.");
+  await endsWith(tab, "Palace", "It is booked.");
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { runlog } from "../../js/index.js";
 import { seedOffset, startCluster } from "../../js/tests/stage.js";
-import { applySection, followGuide } from "./guide.js";
+import { portChat } from "./guide.js";
 import { openSQLite } from "./life/databases.js";
 import { withAgUi } from "./pages/ag-ui.js";
 import { withRoutes, withTransport } from "./pages/ai-sdk.js";
@@ -79,8 +79,8 @@ const {
 } = cluster;
 const db = openSQLite();
 after(() => Promise.all([cluster.stop(), db.stop()]));
-for (const option of ["fromTable", "fromPage"]) followGuide("Next.js", "next", join(dir, option));
-applySection("assistant-ui", join(dir, "fromPage"));
+portChat(join(dir, "fromTable"), { keepsTable: true });
+portChat(join(dir, "fromPage"), { keepsTable: false });
 console.error = () => {}; // hosts and libraries report each failure of the model
 
 /**
@@ -187,13 +187,15 @@ for (const [file, start] of Object.entries({
   });
 }
 
-it("the reference names the differences", () => {
+it("the reference names the common differences", () => {
   const file = join(import.meta.dirname, "../../docs/reference/adapters.md");
   const text = readFileSync(file, "utf8");
-  const rows = differences.map(
-    ({ when, result, only = ["all"] }) =>
-      `| ${when} | ${result} | ${only.join(", ").replace(/useChat with (\w+)/g, "`$1`")} |\n`,
-  );
+  const rows = differences
+    .filter(({ isCommon }) => isCommon)
+    .map(
+      ({ when, result, only = ["all"] }) =>
+        `| ${when} | ${result} | ${only.join(", ").replace(/useChat with (\w+)/g, "`$1`")} |\n`,
+    );
   const table = `<!-- differences -->\n| situation | with runlog | frontends |\n|---|---|---|\n${rows.join("")}`;
   const found = /<!-- differences -->\n(\|.*\n)*/;
   if (process.env.UPDATE_DOCS) writeFileSync(file, text.replace(found, table));

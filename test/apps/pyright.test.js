@@ -1,22 +1,23 @@
 // Editors check Python with pyright, which is stricter than mypy about the attributes of a package.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { applySection } from "./guide.js";
 
 const python = join(import.meta.dirname, "../../python");
-const given = 'import runlog\nfrom agents import Agent\n\nassistant = Agent(name="assistant")\n';
 
-test("the README's example for OpenAI Agents passes pyright", (t) => {
-  const readme = readFileSync(join(python, "README.md"), "utf8");
-  const [, example] = /^## OpenAI Agents SDK$.*?```python\n(.*?)```/ms.exec(readme) ?? [];
-  assert.match(example, /invoke\(/);
+test("the guide to OpenAI Agents passes pyright", (t) => {
   const dir = mkdtempSync(join(tmpdir(), "runlog-pyright-"));
   t.after(() => rmSync(dir, { recursive: true }));
-  writeFileSync(join(dir, "example.py"), given + example);
-  writeFileSync(join(dir, "pyrightconfig.json"), JSON.stringify({ extraPaths: [join(python, "src")] }));
+  cpSync(join(import.meta.dirname, "frameworks"), dir, { recursive: true });
+  for (const heading of ["Make the", "Serve the chat"]) applySection("openai-agents.md", heading, dir);
+  writeFileSync(
+    join(dir, "pyrightconfig.json"),
+    JSON.stringify({ include: ["agent.py", "main.py"], extraPaths: [join(python, "src")] }),
+  );
 
   const environment = execFileSync(join(python, "environment"), ["newest"], { encoding: "utf8" }).trim();
   const options = ["--warnings", "--project", dir, "--pythonpath", join(environment, "bin/python")];

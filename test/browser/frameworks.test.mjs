@@ -1,4 +1,4 @@
-// The components for Vue and Svelte in docs/howto/ai-sdk.md, in a real browser and on an origin that is not secure.
+// The components for Vue and Svelte in examples/recipes, in a real browser and on an origin that is not secure.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -14,7 +14,6 @@ import { z } from "zod";
 import { invoke } from "../../js/ai-sdk.js";
 import { PublicError, runlog } from "../../js/index.js";
 import { install } from "../../js/tests/installed.js";
-import { blocksOf } from "../../js/tests/manual.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { insecure, launchOptions, small } from "./chromium.mjs";
 
@@ -52,11 +51,11 @@ await once(server.listen(0, "127.0.0.1"), "listening");
 const origin = insecure(`http://127.0.0.1:${server.address().port}`);
 const cluster = await startCluster({ single: true, flags: ["--origins", origin] });
 const log = runlog(cluster.urls);
-const blocks = blocksOf("docs/howto/ai-sdk.md", cluster.urls);
+const recipe = (name) => readFileSync(join(import.meta.dirname, "../../examples/recipes", name), "utf8");
 const { dir } = install(import.meta.dirname);
-writeFileSync(join(dir, "transport.js"), blocks.find(({ code }) => code.startsWith("// transport.js")).code);
+writeFileSync(join(dir, "transport.js"), recipe("transport.js").replace("http://127.0.0.1:4437", cluster.urls[0]));
 for (const [name, framework] of Object.entries(frameworks)) {
-  writeFileSync(join(dir, "component.js"), framework.compile(blocks.find(({ language }) => language === name).code));
+  writeFileSync(join(dir, "component.js"), framework.compile(recipe(`Chat.${name}`)));
   const {
     outputFiles: [{ text }],
   } = await build({

@@ -145,7 +145,7 @@ export const features = [
   },
   {
     name: "tools that throw, unknown tools and invalid input",
-    note: "Readers get a fixed text for an exception.",
+    // Readers get a fixed text for an exception.
     shows: /no sensor/,
     hides: /RangeError: no sensor|\{\\+"status\\+":404\}/g,
     script: [calls("broken"), calls("unknown"), calls("strict", { n: "one" }), calls("plain")],
@@ -213,7 +213,7 @@ export const features = [
   },
   {
     name: "tools that yield preliminary results",
-    note: "Readers get only the last one.",
+    // Readers get only the last one.
     script: [calls("slow")],
     options: ({ tool }) => ({
       tools: tool("slow", async function* () {
@@ -258,7 +258,7 @@ export const features = [
   },
   {
     name: "tools of the provider",
-    note: "The frontend gets them when the reply of the model is complete or stopped.",
+    // The frontend gets them when the reply of the model is complete or stopped.
     options: () => ({
       tools: {
         search: { type: "provider", id: "test.search", args: {}, isProviderExecuted: true, inputSchema: z.object({}) },
@@ -298,7 +298,7 @@ export const features = [
   {
     name: "approvals",
     variant: "denied",
-    note: "A denial stays `execution-denied` in later prompts. `convertToModelMessages` makes `error-text` of it.",
+    // A denial stays `execution-denied` in later prompts. `convertToModelMessages` makes `error-text` of it.
     shows: /too much/,
     script: [calls("pay")],
     decide: approves(false, "too much"),
@@ -342,7 +342,7 @@ export const features = [
   },
   {
     name: "`prepareStep`, with pruned or summarised messages",
-    note: "The log keeps all messages. This lasts for one run. For a long chat, use [`summarize`](chat.md#long-chats).",
+    // The log keeps all messages. This lasts for one run. For a long chat, use `summarize`.
     shows: /Summary/,
     rewrites: true,
     script: [calls("a"), calls("b")],
@@ -424,7 +424,7 @@ export const features = [
   },
   {
     name: "subagents",
-    note: "A subagent is part of its tool's step, so it starts again after a crash.",
+    // A subagent is part of its tool's step, so it starts again after a crash.
     shows: /found/,
     script: [calls("research")],
     options: ({ tool }) => ({
@@ -442,19 +442,19 @@ export const features = [
   },
   {
     name: "`generateText`",
-    note: "Use `streamText`, or call it in a step that [returns its `text`](steps.md#write-a-job).",
+    instead: "Use `streamText`, or call it inside a tool.",
     refused: /instead of generateText/,
     options: () => ({ agent: generateText }),
   },
   {
     name: "`experimental_transform`, such as `smoothStream`",
-    note: "Change the text in middleware of the model.",
+    instead: "Change the text in middleware of the model.",
     refused: /experimental_transform/,
     options: () => ({ experimental_transform: smoothStream() }),
   },
   {
     name: "tools that call tools (`experimental_toolCallers`)",
-    note: "A tool of the provider can.",
+    instead: "Use a tool of the provider.",
     refused: /cannot call other tools/,
     options: ({ tool }) => ({
       tools: { ...tool("code"), ...tool("pay") },
@@ -463,7 +463,7 @@ export const features = [
   },
   {
     name: "async tools",
-    note: "Remove the tool's option `async`.",
+    instead: "Remove the tool's option `async`.",
     refused: /async tool pay/,
     options: ({ tool }) => ({ tools: withAsyncTool(tool) }),
   },
@@ -479,7 +479,7 @@ export const features = [
   },
   {
     name: "`experimental_steering`",
-    note: "Use `steer: true`.",
+    instead: "Use `steer: true`.",
     refused: /experimental_steering/,
     options: () => ({ experimental_steering: {} }),
   },

@@ -11,10 +11,10 @@ import { provideBinary } from "../../js/tests/stage.js";
 
 /**
  * @typedef {Object} Feature
- * @property {string} name its row in the documentation. Several tests can share one
- * @property {string} [note]
- * @property {string} [variant] tells the tests of one row apart
+ * @property {string} name several tests can share one
+ * @property {string} [variant] tells the tests of one name apart
  * @property {RegExp} [refused] the TypeError that comes before the first call of the model
+ * @property {string} [instead] the guide's advice for a rejected feature
  * @property {boolean} [parallel] a host that dies after one step can be in another one
  * @property {boolean} [rewrites] a prompt need not begin with the one before
  * @property {RegExp} [shows] what the framework alone must have done, so that the test cannot pass without its feature
@@ -209,7 +209,7 @@ export function compare(page, features, converse) {
         }
       });
     }
-    it("has these features in its table", () => checkTable(page, features));
+    it("names the rejected features", () => checkTable(page, features));
   });
 }
 
@@ -240,26 +240,21 @@ function differences(got, wanted, path) {
 }
 
 /**
- * Fails unless the text after `<!-- features: … -->` has exactly these features. UPDATE_DOCS=1 rewrites it.
- * One sentence lists the features that simply work, and a table has the others.
+ * Fails unless the table after `<!-- rejected features -->` has exactly the rejected ones. UPDATE_DOCS=1 rewrites it.
  * @param {string} page
  * @param {Feature[]} features
  */
 function checkTable(page, features) {
-  const plain = [];
-  const rows = [];
-  for (const name of new Set(features.map(({ name }) => name))) {
-    const own = features.filter((feature) => feature.name === name);
-    const notes = own.flatMap(({ note }) => (note ? `${note} ` : [])).join("");
-    if (own[0].refused || notes) rows.push(`| ${name} | ${own[0].refused ? "is rejected" : "works"} | ${notes}|\n`);
-    else plain.push(name);
-  }
-  const section = `These work unchanged: ${plain.join("; ")}.\n\n| Feature | With runlog | Note |\n|---|---|---|\n${rows.join("")}`;
+  const rejected = Map.groupBy(
+    features.filter(({ refused }) => refused),
+    ({ name }) => name,
+  );
+  const rows = [...rejected].map(([name, [{ instead }]]) => `| ${name} | ${instead} |\n`);
   const file = new URL(`../../docs/howto/${page}`, import.meta.url);
   const text = readFileSync(file, "utf8");
-  const table = /(<!-- features: .* -->\n)(These .*\n\n)?(\|.*\n)*/;
+  const table = /(<!-- rejected features -->\n)(\|.*\n)*/;
   assert.ok(table.test(text), `${page} has no table of features`);
-  const wanted = text.replace(table, (_, marker) => marker + section);
+  const wanted = text.replace(table, (_, marker) => `${marker}| feature | instead |\n|---|---|\n${rows.join("")}`);
   if (process.env.UPDATE_DOCS) writeFileSync(file, wanted);
   else assert.ok(text === wanted, `${page} is out of date. Run this test with UPDATE_DOCS=1`);
 }

@@ -1254,7 +1254,7 @@ it("a repeated request leaves a queued edit alone", async (t) => {
 });
 
 it("the host of the guide gets the body, also after an approval that bypasses the route", async (t) => {
-  const guide = readFileSync(new URL("../../docs/howto/your-app.md", import.meta.url), "utf8");
+  const guide = readFileSync(new URL("../../docs/howto/ai-sdk.md", import.meta.url), "utf8");
   const modelOf = new Function("run", `${guide.match(/^const .*forwardedProps.*/m)} return modelId;`);
   const { settings } = payment();
   const app = start(t, settings);
@@ -1274,5 +1274,5 @@ it("the host of the guide gets the body, also after an approval that bypasses th
       await (await app.post({ message: said(modelId) }, { agent, body: { modelId } })).text();
     await approveAsStaff();
   }
-  assert.deepEqual(chosen, ["large", "large", "small", "other", "small"]); // the guide names the last case as a limit
+  assert.deepEqual(chosen, ["large", "large", "small", "other", "small"]); // the types name the last case as a limit
 });

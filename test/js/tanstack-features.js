@@ -135,7 +135,7 @@ export const features = [
   },
   {
     name: "tools that throw, unknown tools and invalid input",
-    note: "Readers get a fixed text for an exception.",
+    // Readers get a fixed text for an exception.
     shows: /no sensor/,
     hides: /no sensor|Unknown error/g,
     script: [calls("broken"), calls("unknown"), calls("strict", { n: "one" }), calls("plain")],
@@ -247,7 +247,7 @@ export const features = [
   },
   {
     name: "approvals with `editedArgs`",
-    note: "A browser's edit needs `allowUntrustedEdits`. The transcript has the call that the tool has got.",
+    // A browser's edit needs `allowUntrustedEdits`. The transcript has the call that the tool has got.
     shows: /pay \{\\"sum\\":90\}/,
     script: [calls("pay", { sum: 900 })],
     decide: answers({ approved: true, editedArgs: { sum: 90 } }),
@@ -285,7 +285,7 @@ export const features = [
   },
   {
     name: "middleware that changes the prompt",
-    note: "The log keeps all messages.",
+    // The log keeps all messages.
     shows: /Turn 1/,
     rewrites: true,
     script: [calls("a")],
@@ -362,13 +362,13 @@ export const features = [
   },
   {
     name: "the `outputSchema` of `chat`",
-    note: "Call such a `chat` in a step or a tool.",
+    instead: "Call such a `chat` in a step or a tool.",
     refused: /outputSchema/,
     options: () => ({ outputSchema: z.object({}) }),
   },
   {
     name: "`subagents`",
-    note: "Call the subagent's `chat` in a tool.",
+    instead: "Call the subagent's `chat` in a tool.",
     refused: /subagents/,
     options: () => ({ subagents: { agents: [] } }),
   },

@@ -5,6 +5,11 @@
 //	POST /more?words=N        lets the model say N more words
 //
 // Its settings are in the environment: RUNLOG (a node), HOLDER, LEASE_MS, TAKEOVER_MS.
+//
+// The transport needs the headers `Run-Holder`, `Run-Lease-Ms`, `Run-Takeover-Ms` and `Run-Thread`. The host renews the
+// lease, and leaves out the RUN_FINISHED of all turns but the last. `@tanstack/ai-durable-stream` takes a node as
+// `server`, with the `prefix` `runs` and the same headers. A chat in one long stream is not a run, so its name must not
+// begin with `runs/`.
 import { chat } from "@tanstack/ai";
 import { toDurableStreamResponse } from "@durable-streams/tanstack-ai-transport";
 import { createServer } from "node:http";

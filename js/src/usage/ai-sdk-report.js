@@ -1,5 +1,9 @@
 // Reads the usage of a model call from the AI SDK. The SDK's own counts lack tiers, lifetimes of the cache, searches
 // and advisors. So the provider's JSON counts wherever the SDK passes it on: in `raw` parts, and in `usage.raw`.
+//
+// What the SDK drops: a stream of Chat Completions has only the tier of the request, and a stream of Gemini only the
+// requested model. OpenAI's search tool is recognized by the name `web_search`. With another name, the cost is
+// incomplete.
 import { isObject, tryParseJson } from "../json.js";
 import { objectsIn } from "../models/providers/provider-json.js";
 import { withoutFilledZeros } from "./entries.js";

@@ -1,5 +1,10 @@
 // Reads the usage of a model call from the chunks of TanStack AI. Its adapters keep the provider's JSON to themselves,
 // so the tier and the lifetime of cache writes come from the request.
+//
+// Anthropic and Gemini have only the requested model, and their adapters drop compactions. A reply of Claude that
+// reaches `max_tokens` has no counts. No chunk shows the use of OpenAI's file search, code interpreter or image
+// generation, or of Gemini's search or maps. So a request with one of them makes the cost incomplete. Without `invoke`,
+// the request is unknown, and they leave no gap.
 import { isObject } from "../json.js";
 import { objectsIn } from "../models/providers/provider-json.js";
 import { entryOf, withParts, withoutFilledZeros } from "./entries.js";

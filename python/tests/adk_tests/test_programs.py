@@ -1,14 +1,16 @@
 """Runs the programs of docs/howto/adk.md, and the recipe that the last release had for ADK."""
 
-import asyncio
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 import threading
+import uuid
 from collections.abc import AsyncIterator, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from typing import Any
 
 import httpx
@@ -27,7 +29,14 @@ from runlog import testing
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
 from stage import Stage
 
-AGENT, CHAT = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/howto/adk.md").read_text(), re.DOTALL)
+FILES = re.findall(r"```python\n# (\S+)\n(.*?)```", (REPOSITORY / "docs/howto/adk.md").read_text(), re.DOTALL)
+MINE = """
+def current_user() -> str:
+    return "ana"
+
+async def pay_back(order: str, idempotency_key: str) -> str:
+    return f"Refunded {order}"
+"""
 
 
 class Model(BaseHTTPRequestHandler):
@@ -36,7 +45,7 @@ class Model(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         contents = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["contents"]
         verb = contents[-1]["parts"][-1].get("text", "Done").split()[0]
-        calls = {"Add": {"name": "add", "args": {"item": "soil"}}, "Order": {"name": "order", "args": {}}}
+        calls = {"Refund": {"name": "refund", "args": {"order": "7"}}}
         part = {"functionCall": calls[verb]} if verb in calls else {"text": f"Reply {len(contents)}"}
         candidate = {"content": {"role": "model", "parts": [part]}, "finishReason": None if verb == "Tell" else "STOP"}
         self.send_response(200)
@@ -63,16 +72,42 @@ async def env(kit: None, model_url: str) -> AsyncIterator[dict[str, str]]:
         }
 
 
-async def test_the_guide(env: dict[str, str]) -> None:
-    with subprocess.Popen([sys.executable, "-c", AGENT], env=env) as host:
-        try:
-            command = [sys.executable, "-c", CHAT]
-            printed = await asyncio.to_thread(subprocess.check_output, command, env=env, text=True, timeout=120)
-        finally:
-            host.kill()
-    assert re.findall("^tool (.*)", printed, re.MULTILINE) == ["Added soil", "Ordered soil"], printed
-    runs = httpx.get(f"{env['RUNLOG_SERVER']}/v1/threads/chat", trust_env=False).json()["runs"]
-    assert sorted(run["status"] for run in runs) == ["cancelled", "completed", "completed", "waiting"]
+@pytest.fixture
+async def app(env: dict[str, str], tmp_path: Path) -> AsyncIterator[httpx.AsyncClient]:
+    """A client of the guide's server."""
+    for name, code in [*FILES, ("mine.py", MINE)]:
+        (tmp_path / name).write_text(code)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        command = [sys.executable, "-m", "uvicorn", "main:app", "--fd", str(listener.fileno())]
+        server = subprocess.Popen(command, cwd=tmp_path, env=env, pass_fds=[listener.fileno()])
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+    async with httpx.AsyncClient(base_url=url, timeout=120, trust_env=False) as client:
+        yield client
+    server.kill()
+    server.wait()
+
+
+async def turn(app: httpx.AsyncClient, text: str = "", **fields: Any) -> list[Any]:
+    """Returns the events of one request. It presses Stop in the reply about soil."""
+    messages = [{"id": text, "role": "user", "content": text}] if text else []
+    body = {"threadId": "chat", "runId": uuid.uuid4().hex, "messages": messages, **fields}
+    events = []
+    async with app.stream("POST", "/chat", json=body) as response:
+        async for line in response.raise_for_status().aiter_lines():
+            if line.startswith("data: "):
+                events.append(json.loads(line.removeprefix("data: ")))
+                if "soil" in text and events[-1]["type"] == "TEXT_MESSAGE_CONTENT":
+                    (await app.post("/chat/chat/stop")).raise_for_status()
+    return events
+
+
+async def test_the_guide(app: httpx.AsyncClient, env: dict[str, str]) -> None:
+    await turn(app, "Tell me all about soil")
+    [asked] = (await turn(app, "Refund order 7"))[-1]["outcome"]["interrupts"]
+    events = await turn(app, resume=[{"interruptId": asked["id"], "status": "resolved", "payload": {"approved": True}}])
+    assert [event["content"] for event in events if event["type"] == "TOOL_CALL_RESULT"] == ["Refunded 7"]
+    runs = httpx.get(f"{env['RUNLOG_SERVER']}/v1/threads/ana:chat", trust_env=False).json()["runs"]
+    assert sorted(run["status"] for run in runs) == ["cancelled", "completed", "waiting"]
 
 
 def old_recipe(provider: Provider) -> Any:

@@ -26,19 +26,18 @@ from langgraph.types import CachePolicy, Command, Overwrite, RetryPolicy, Send, 
 from pydantic import BaseModel
 
 import ledger
-from feature_table import Row
 from runlog.langgraph import durable_tools
 
-CASES: dict[str, tuple[Row, Case]] = {}
+CASES: dict[str, Case] = {}
 
 
-def feature(row: Row, *turns: Any, **options: Any) -> Any:
+def feature(*turns: Any, **options: Any) -> Any:
     """Adds a function that builds a graph. With `variants`, it gets each of these values."""
 
     def add(build: Any) -> Any:
         for name, arguments in options.pop("variants", {"": ()}).items():
             case = Case(lambda arguments=arguments: build(*arguments), turns or ("Hello",), **options)
-            CASES[f"{build.__name__} {name}".strip()] = row, case
+            CASES[f"{build.__name__} {name}".strip()] = case
         return build
 
     return add
@@ -92,31 +91,25 @@ def every_other() -> Any:
 
 # The graph
 
-TOOLS = Row("`ToolNode` and `create_agent`, with parallel calls and `return_direct`")
 
-
-@feature(TOOLS, "Hello", "Again", is_parallel=True)
+@feature("Hello", "Again", is_parallel=True)
 def parallel_calls() -> Any:
     return loop(Script(rounds=[[LIMA, OSLO]]), weather)
 
 
-@feature(TOOLS)
+@feature()
 def return_direct() -> Any:
     return agent(Script(rounds=[[LIMA]]), tools=[weather.model_copy(update={"return_direct": True})])
 
 
-IDS = Row(
-    "Calls without an id, or with the same id",
-    note="such a call gets a new id, also in the prompt. But parallel agents must not use the same id",
-)
-
-
-@feature(IDS, is_parallel=True, variants={"empty": ("",), "equal": ("call_0",)})
+# Such a call gets a new id, also in the prompt. But parallel agents must not use the same id.
+@feature(is_parallel=True, variants={"empty": ("",), "equal": ("call_0",)})
 def calls_without_ids(id: str) -> Any:
     return loop(Script(rounds=[[LIMA, OSLO]], call_id=id), weather)
 
 
-@feature(Row("Bytes and NaN in calls and results", note="readers get Base64 and `null`"))
+# Readers get Base64 and `null`.
+@feature()
 def bytes_and_nan() -> Any:
     @tool
     async def measure(limit: float) -> list[Any]:
@@ -130,7 +123,7 @@ class Forecast(BaseModel):
     celsius: int
 
 
-@feature(Row("`response_format`"), variants={"tool": (ToolStrategy,), "provider": (ProviderStrategy,)})
+@feature(variants={"tool": (ToolStrategy,), "provider": (ProviderStrategy,)})
 def structured_output(strategy: Any) -> Any:
     rounds = [[("Forecast", {"celsius": "warm"})], [("Forecast", {"celsius": 21})]] if strategy is ToolStrategy else []
     return agent(Script(text='{"celsius": 21}', is_exact=True, rounds=rounds), response_format=strategy(Forecast))
@@ -145,7 +138,7 @@ class Named(shipped.AgentState[Any]):
     greeted: str
 
 
-@feature(Row("`context`, `store`, and tools that return a `Command`"), options={"context": User("Ada")})
+@feature(options={"context": User("Ada")})
 def runtime() -> Any:
     @tool
     async def greet(runtime: ToolRuntime[User]) -> Command[Any]:
@@ -162,7 +155,7 @@ class WithCards(shipped.AgentState[Any]):
     ui: Annotated[list[Any], ui_message_reducer]
 
 
-@feature(Row("`push_ui_message` in a tool"))
+@feature()
 def ui_message() -> Any:
     @tool
     async def show() -> str:
@@ -177,7 +170,7 @@ class Parts(MessagesState):
     parts: Annotated[list[int], operator.add]
 
 
-@feature(Row("`Send`, parallel and deferred nodes"), is_parallel=True)
+@feature(is_parallel=True)
 def map_reduce() -> Any:
     async def work(number: int) -> dict[str, Any]:
         return {"parts": [number], "messages": [await Script(text=f"Part {number}").ainvoke("Work")]}
@@ -186,7 +179,7 @@ def map_reduce() -> Any:
     return graph.add_conditional_edges(START, lambda _: [Send("work", number) for number in range(3)]).compile()
 
 
-@feature(Row("Subgraphs, and handoffs with `Command.PARENT`"))
+@feature()
 def handoff() -> Any:
     async def hand_over(state: MessagesState) -> Command[Any]:
         return Command(graph=Command.PARENT, goto="expert", update={"messages": state["messages"]})
@@ -195,7 +188,7 @@ def handoff() -> Any:
     return graph.add_node("expert", agent(Script(rounds=[[LIMA]]))).add_edge(START, "desk").compile()
 
 
-@feature(Row("`interrupt()` in nodes and tools"), "Hello", True, 90)
+@feature("Hello", True, 90)
 def interrupts() -> Any:
     @tool
     async def ask() -> str:
@@ -208,7 +201,8 @@ def interrupts() -> Any:
     return chain(confirm, loop(Script(rounds=[[("ask", {})]]), ask)).compile()
 
 
-@feature(Row("Agents inside tools", note="readers see the inner agent as a subagent"), has_inner_agent=True)
+# Readers see the inner agent as a subagent.
+@feature(has_inner_agent=True)
 def subagent() -> Any:
     inner = loop(Script(text="Inner", rounds=[[LIMA]]), weather)
 
@@ -220,7 +214,7 @@ def subagent() -> Any:
     return loop(Script(rounds=[[("research", {})]]), research)
 
 
-@feature(Row("The functional API: `entrypoint` and `task`"), passes_messages=True, is_parallel=True)
+@feature(passes_messages=True, is_parallel=True)
 def functional() -> Any:
     @task
     async def answer(messages: list[Any]) -> Any:
@@ -240,7 +234,7 @@ class Checked(BaseModel):
     messages: Annotated[list[AnyMessage], add_messages]
 
 
-@feature(Row("A pydantic model as the state"))
+@feature()
 def pydantic_state() -> Any:
     async def answer(state: Checked) -> dict[str, Any]:
         return {"messages": [*state.messages, await Script().ainvoke(state.messages)]}
@@ -248,12 +242,12 @@ def pydantic_state() -> Any:
     return chain(answer, answer, state=Checked).compile()
 
 
-@feature(Row("`recursion_limit`"), raises=(GraphRecursionError,), options={"config": {"recursion_limit": 3}})
+@feature(raises=(GraphRecursionError,), options={"config": {"recursion_limit": 3}})
 def recursion_limit() -> Any:
     return chain(says("More")).add_edge("n0", "n0").compile()
 
 
-@feature(Row("`retry_policy`"))
+@feature()
 def retry_policy() -> Any:
     model = Script(fails=every_other())
 
@@ -264,9 +258,7 @@ def retry_policy() -> Any:
     return StateGraph(MessagesState).add_node(answer, retry_policy=policy).add_edge(START, "answer").compile()
 
 
-@feature(
-    Row("`cache_policy`"), "Hello", "Again", variants={"message": (AIMessage,), "tuple": (lambda text: ("ai", text),)}
-)
+@feature("Hello", "Again", variants={"message": (AIMessage,), "tuple": (lambda text: ("ai", text),)})
 def cached_node(message: Any) -> Any:
     policy = CachePolicy(key_func=lambda state: state["messages"][-1].text)
     graph = StateGraph(MessagesState).add_edge(START, "faq").add_edge("faq", "end")
@@ -280,12 +272,8 @@ class Routed(MessagesState):
     topic: str
 
 
-ASIDE = Row(
-    "Model calls whose text is not a message, such as a router", note="the text is withdrawn if the run has a reply"
-)
-
-
-@feature(ASIDE)
+# The text is withdrawn if the run has a reply.
+@feature()
 def router() -> Any:
     async def classify(state: MessagesState) -> dict[str, Any]:
         return {"topic": (await Script(text="billing").ainvoke(state["messages"])).text}
@@ -293,7 +281,7 @@ def router() -> Any:
     return chain(classify, says("Here"), classify, state=Routed).compile()
 
 
-@feature(ASIDE)
+@feature()
 def model_in_a_tool() -> Any:
     @tool
     async def translate() -> str:
@@ -303,10 +291,8 @@ def model_in_a_tool() -> Any:
     return loop(Script(text="", is_exact=False, rounds=[[("translate", {})]]), translate)
 
 
-EDITS = Row("Nodes that edit messages", note="the transcript [gets the edit](#what-is-in-the-chat)")
-
-
-@feature(EDITS, "Hello", "Again", variants={"last": (-1,), "older": (1,), "question": (0,)})
+# The transcript gets the edit.
+@feature("Hello", "Again", variants={"last": (-1,), "older": (1,), "question": (0,)})
 def edit(index: int) -> Any:
     async def shorten(state: MessagesState) -> dict[str, Any]:
         message = state["messages"][index]
@@ -315,7 +301,7 @@ def edit(index: int) -> Any:
     return chain(says("First"), says("Second"), shorten).compile()
 
 
-@feature(EDITS)
+@feature()
 def edit_calls() -> Any:
     @shipped.after_model
     async def only_lima(state: Any, _: Any) -> Any:
@@ -328,8 +314,8 @@ def edit_calls() -> Any:
     return agent(Script(rounds=[[REFUND, OSLO]]), only_lima)
 
 
+# A reply that a guardrail removes or replaces leaves the transcript.
 @feature(
-    Row("Guardrails that remove or replace a reply", note="it leaves the transcript"),
     "Hello",
     "Again",
     keeps_removed=False,
@@ -353,7 +339,8 @@ TRIMS = {
 }
 
 
-@feature(Row("Trimming and deleting the history", note="the transcript keeps it"), "Hello", "Again", variants=TRIMS)
+# The transcript keeps the trimmed history.
+@feature("Hello", "Again", variants=TRIMS)
 def trim(shorten: Any) -> Any:
     return chain(says("Here"), lambda state: {"messages": shorten(state["messages"])}).compile()
 
@@ -361,13 +348,13 @@ def trim(shorten: Any) -> Any:
 # Middleware
 
 
-@feature(Row("`SummarizationMiddleware`", note="readers do not see the summary. Its tokens count"), "Hello", "Again")
+# Readers do not see the summary. Its tokens count.
+@feature("Hello", "Again")
 def summarization() -> Any:
     summaries = shipped.SummarizationMiddleware(Script(text="Notes"), trigger=("messages", 3), keep=("messages", 1))
     return agent(Script(), summaries)
 
 
-REVIEW = Row("`HumanInTheLoopMiddleware`", note="an edited call has its new name and arguments")
 DECISIONS = {
     "approve": {"type": "approve"},
     "reject": {"type": "reject", "message": "Too much"},
@@ -382,55 +369,46 @@ def review(is_inner: bool = False) -> Any:
 
 
 for name, decision in DECISIONS.items():
-    feature(REVIEW, "Hello", {"decisions": [decision]}, edit=decision.get("edited_action"), variants={name: ()})(review)
+    # An edited call has its new name and arguments.
+    feature("Hello", {"decisions": [decision]}, edit=decision.get("edited_action"), variants={name: ()})(review)
 EDIT = DECISIONS["edit"]
-feature(REVIEW, "Hello", {"decisions": [EDIT]}, edit=EDIT["edited_action"], variants={"in a subgraph": (True,)})(review)
-
-PII = Row(
-    "`PIIMiddleware`",
-    note="readers get [masked results](#mask-a-result). A user's message is redacted in the transcript, "
-    "but [not in the events](#what-is-in-the-chat)",
-)
+feature("Hello", {"decisions": [EDIT]}, edit=EDIT["edited_action"], variants={"in a subgraph": (True,)})(review)
 
 
-@feature(PII, "I am ada@example.com", "Or bob@example.com")
+# Readers get masked results. A user's message is redacted in the transcript, but not in the events.
+@feature("I am ada@example.com", "Or bob@example.com")
 def redaction() -> Any:
     everywhere = shipped.PIIMiddleware("email", apply_to_output=True, apply_to_tool_results=True)
     return agent(Script(text="Write to eve@example.com", rounds=[[REFUND]]), everywhere)
 
 
-@feature(PII, "I am ada@example.com", raises=(shipped.PIIDetectionError,))
+@feature("I am ada@example.com", raises=(shipped.PIIDetectionError,))
 def blocked_input() -> Any:
     return agent(Script(), shipped.PIIMiddleware("email", strategy="block"))
 
 
-LIMITS = Row("`ModelCallLimitMiddleware`, `ToolCallLimitMiddleware`", note="a new host continues the count")
-
-
-@feature(LIMITS, "Hello", "Again")
+# A new host continues the count.
+@feature("Hello", "Again")
 def model_call_limit() -> Any:
     return agent(Script(rounds=[[LIMA], [OSLO]]), shipped.ModelCallLimitMiddleware(run_limit=1, thread_limit=5))
 
 
-@feature(LIMITS)
+@feature()
 def tool_call_limit() -> Any:
     return chain(agent(Script(rounds=[[LIMA], [OSLO]]), shipped.ToolCallLimitMiddleware(run_limit=1))).compile()
 
 
-RETRIES = Row("`ModelFallbackMiddleware`, `ModelRetryMiddleware`, `ToolRetryMiddleware`")
-
-
-@feature(RETRIES)
+@feature()
 def model_fallback() -> Any:
     return agent(Script(fails=lambda: True), shipped.ModelFallbackMiddleware(Script(text="Second best")))
 
 
-@feature(RETRIES)
+@feature()
 def model_retry() -> Any:
     return agent(Script(fails=every_other()), shipped.ModelRetryMiddleware(initial_delay=0))
 
 
-@feature(RETRIES, variants={"succeeds": (1,), "gives up": (0,)})
+@feature(variants={"succeeds": (1,), "gives up": (0,)})
 def tool_retry(retries: int) -> Any:
     fails = every_other() if retries else lambda: True
 
@@ -446,41 +424,43 @@ def tool_retry(retries: int) -> Any:
     return agent(Script(rounds=[[("book", {})]]), middleware, tools=[book])
 
 
-@feature(Row("`LLMToolSelectorMiddleware`"))
+@feature()
 def tool_selector() -> Any:
     selector = Script(text="Selecting", rounds=[[("ToolSelectionResponse", {"tools": ["weather"]})]])
     return agent(Script(rounds=[[LIMA]]), shipped.LLMToolSelectorMiddleware(model=selector))
 
 
-@feature(Row("`LLMToolEmulator`"))
+@feature()
 def tool_emulator() -> Any:
     return agent(Script(rounds=[[LIMA]]), shipped.LLMToolEmulator(model=Script(text="Rain")))
 
 
-@feature(Row("`ContextEditingMiddleware`", note="the transcript keeps the results"))
+# The transcript keeps the results.
+@feature()
 def context_editing() -> Any:
     clear = shipped.ContextEditingMiddleware(edits=[shipped.ClearToolUsesEdit(trigger=1, keep=0)])
     return agent(Script(rounds=[[LIMA]]), clear)
 
 
-@feature(Row("`TodoListMiddleware`"))
+@feature()
 def todo_list() -> Any:
     todos = {"todos": [{"content": "Pack", "status": "pending"}]}
     return agent(Script(rounds=[[("write_todos", todos)]]), shipped.TodoListMiddleware())
 
 
-@feature(Row("`FilesystemFileSearchMiddleware`"))
+@feature()
 def file_search() -> Any:
     search = shipped.FilesystemFileSearchMiddleware(root_path=str(Path(__file__).parent), use_ripgrep=False)
     return agent(Script(rounds=[[("glob_search", {"pattern": "features.py"})]]), search)
 
 
-@feature(Row("`ShellToolMiddleware`", note="a new host starts a new shell, as LangChain does after `interrupt()`"))
+# A new host starts a new shell, as LangChain does after `interrupt()`.
+@feature()
 def shell() -> Any:
     return agent(Script(rounds=[[("shell", {"command": "echo $((6 * 7))"})]]), shipped.ShellToolMiddleware())
 
 
-@feature(Row("Your own middleware: hooks, wrappers and `dynamic_prompt`"))
+@feature()
 def own_middleware() -> Any:
     @shipped.dynamic_prompt
     def prompt(request: Any) -> str:

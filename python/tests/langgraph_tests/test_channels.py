@@ -24,7 +24,7 @@ def _channel(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
 
 @pytest.mark.parametrize("name", ["map_reduce", "guardrail remove", "guardrail overwrite", "review in a subgraph"])
 async def test_feature(stage: Stage, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    await compare(stage, CASES[name][1], monkeypatch)
+    await compare(stage, CASES[name], monkeypatch)
 
 
 async def test_a_random_chat(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,35 +13,23 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import interrupt
 from versions import since
 
-import feature_table
 import ledger
-from feature_table import Row
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage
-
-BREAKPOINTS = Row(
-    "`interrupt_before`, `interrupt_after`",
-    False,
-    "a new host would not stop there. [Add a node](#ask-before-the-tools-run)",
-)
-CHANNELS = Row("`DeltaChannel` and `TranscriptChannel`")  # in test_channels.py
-STRICT = Row(  # in test_strict_mode.py
-    "`LANGGRAPH_STRICT_MSGPACK`", note="a stored result of a tool can only have the classes that a checkpoint can have"
-)
 
 
 @pytest.mark.parametrize("name", CASES)
 async def test_feature(stage: Stage, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    await compare(stage, CASES[name][1], monkeypatch)
+    await compare(stage, CASES[name], monkeypatch)
 
 
 def only_chats(case: Case) -> bool:
     return all(isinstance(turn, str) for turn in case.turns) and not (case.raises or case.passes_messages)
 
 
-@pytest.mark.parametrize("name", [name for name, (_, case) in CASES.items() if only_chats(case)])
+@pytest.mark.parametrize("name", [name for name, case in CASES.items() if only_chats(case)])
 async def test_a_move_to_runlog_after_the_first_turn(stage: Stage, name: str) -> None:
-    case = CASES[name][1]
+    case = CASES[name]
     await compare_move(stage, case if len(case.turns) > 1 else replace(case, turns=[*case.turns, "Again"]))
 
 
@@ -87,12 +75,6 @@ async def test_breakpoints_are_rejected(stage: Stage, option: str) -> None:
     graph = chain(says("Here"), chain(says("There")).compile(**{option: ["n0"]})).compile()
     assert option in str((await stage.turn(lambda run: invoke(run, graph), status="failed")).error)
     assert ledger.entries() == []
-
-
-def test_the_table_in_the_documentation() -> None:
-    feature_table.check(
-        "docs/howto/langgraph.md", "langgraph", [*(row for row, _ in CASES.values()), CHANNELS, STRICT, BREAKPOINTS]
-    )
 
 
 @pytest.mark.short

@@ -58,22 +58,25 @@ async def pay_back(order: str, idempotency_key: str) -> str:
 
 
 def block_with(text: str) -> str:
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/howto/langgraph.md").read_text(), re.DOTALL)
+    pages = "".join(
+        (REPOSITORY / "docs" / page).read_text() for page in ("howto/langgraph.md", "reference/adapters.md")
+    )
+    blocks = re.findall(r"```python\n(.*?)```", pages, re.DOTALL)
     return next(block for block in blocks if text in block)
 
 
 def program() -> dict[str, Any]:
     """Runs the guide's code for the provider and the framework that the environment names."""
     model = init_chat_model("m", base_url=os.environ["MODEL_URL"], api_key="none", **PROVIDERS[os.environ["PROVIDER"]])
-    names = {"model": model, "payments": SimpleNamespace(refund=pay_back)}
-    for text in dict.fromkeys(["def refund(", "create_agent(", os.environ.get("FRAMEWORK", "create_agent(")]):
-        exec(block_with(text), names)
-        names["tools"] = [send_email, names["refund"]]
+    names = {"model": model, "pay_back": pay_back, "send_email": send_email}
+    exec(re.sub("from mine .*", "", block_with("# agent.py")), names)
+    if framework := os.environ.get("FRAMEWORK"):
+        exec(block_with(framework), names)
     return names
 
 
 async def agent(run: runlog.Run) -> Any:
-    return await program()["agent"](run)
+    return await program()["support"](run)
 
 
 class Mock:
@@ -157,7 +160,7 @@ async def with_two_tool_nodes(run: runlog.Run) -> Any:
         calls = state["messages"][-1].tool_calls
         return {"look_up": "read", "send_email": "write"}[calls[0]["name"]] if calls else "__end__"
 
-    names = program() | {"look_up": look_up, "send_email": send_email}
+    names = program() | {"look_up": look_up, "ToolNode": ToolNode}
     builder = builder_with_model(names).add_conditional_edges("model", route)
     exec(block_with('add_node("read"'), names)
     return await invoke(run, builder.add_edge("read", "model").add_edge("write", "model").compile())
@@ -178,9 +181,8 @@ async def with_config_and_context(run: runlog.Run) -> Any:
         ledger.note(f"{config['configurable']['language']} {config['recursion_limit']}")
         await ledger.reach("greet")
 
-    names = {"runlog": runlog, "invoke": invoke, "graph": graphs.sequence(greet)}
-    exec(block_with("context="), names)
-    return await names["agent"](run)
+    config = {"recursion_limit": 50, "configurable": {"language": "de"}}
+    return await invoke(run, graphs.sequence(greet), config=config, context={"chat": run.thread_id})
 
 
 async def test_each_host_passes_config_and_context(stage: Stage) -> None:
@@ -224,7 +226,7 @@ async def test_the_review_node_denies_all_calls(stage: Stage, mock: Mock, payloa
 
 
 async def supervisor(run: runlog.Run) -> Any:
-    names = program() | {"ToolNode": ToolNode, "send_email": send_email}
+    names = program() | {"ToolNode": ToolNode}
     exec(block_with("create_supervisor(").replace(os.environ.get("LEAVE_OUT", ""), ""), names)
     return await invoke(run, names["graph"])
 

@@ -18,7 +18,6 @@ from provider import NONCE, Provider, Say
 
 import ledger
 import runlog
-from feature_table import Row
 from runlog.openai_agents import invoke
 from runlog.testing._crash_points import CrashPoint
 from runlog.testing._crashing_host import CrashingHost
@@ -39,7 +38,6 @@ def mcp_server(**options: Any) -> MCPServerStdio:
 
 @dataclasses.dataclass
 class Feature:
-    row: Row
     build: Callable[["World"], Agent[Any]]
     texts: tuple[str, ...] = ("Go", "Thanks")
     options: Callable[["World"], dict[str, Any]] = lambda _: {}

@@ -33,30 +33,12 @@ from comparison import SECRET, Feature, World
 from provider import Say, call
 from pydantic import BaseModel
 
-from feature_table import Row
-
 FEATURES: dict[str, Feature] = {}
 
-TOOLS = Row("function tools, also parallel ones and those that fail or return images")
-SETTINGS = Row("dynamic instructions, `is_enabled`, `tool_choice`, `tool_use_behavior`, `call_model_input_filter`")
-HOOKS = Row("`RunHooks` and `AgentHooks`", note="a new host calls them again")
-TYPES = Row("`output_type`", note="the message has the JSON")
-LIMITS = Row("`max_turns` and `error_handlers`", note="a reply with `include_in_history=False` is not shown")
-CUT_OFF = Row("a reply that a token limit cuts off", note="the text so far is the reply, unless the SDK raises")
-CHAT = Row("Chat Completions models", note="other providers count tokens only with `include_usage=True`")
-HOSTED = Row("hosted tools, such as web search", note="part of the model call. Readers do not see them")
-HANDOFFS = Row("handoffs, `on_handoff`, input filters, nested history", note="a filter does not change the transcript")
-APPROVALS = Row("`needs_approval`, also in `as_tool` agents and on MCP servers")
-MCP = Row("MCP servers", note="connect them before `invoke`")
-INPUT_GUARDRAILS = Row("input guardrails", note="the first reply and its tools wait for them")
-OUTPUT_GUARDRAILS = Row("output guardrails", note="the reply does not stream. It appears when they have passed it")
-TOOL_GUARDRAILS = Row("guardrails of tools", note="readers see only what the model gets")
-INNER = Row("agents inside tools, also with handoffs, MCP servers, guardrails or a session")
 
-
-def feature(row: Row, **members: Any) -> Callable[[Any], Any]:
+def feature(**members: Any) -> Callable[[Any], Any]:
     def add(build: Any) -> Any:
-        FEATURES[build.__name__] = Feature(row, build, **members)
+        FEATURES[build.__name__] = Feature(build, **members)
         return build
 
     return add
@@ -109,7 +91,7 @@ def as_tool(agent: Agent[Any], **options: Any) -> Any:
     return agent.as_tool(agent.name, "Helps.", **options)
 
 
-@feature(TOOLS)
+@feature()
 def tools(world: World) -> Agent[Any]:
     image = ToolOutputImage(image_url="data:image/png;base64,AAAA")
     outputs = {"data": {"open": True}, "model": Invoice(number="7"), "image": image, "broken": ValueError("no")}
@@ -120,7 +102,7 @@ def newest_only(data: Any) -> ModelInputData:
     return ModelInputData(data.model_data.input[-4:], f"{data.model_data.instructions} Be brief.")
 
 
-@feature(SETTINGS, options=lambda _: {"context": Notes(), "run_config": RunConfig(call_model_input_filter=newest_only)})
+@feature(options=lambda _: {"context": Notes(), "run_config": RunConfig(call_model_input_filter=newest_only)})
 def settings(world: World) -> Agent[Any]:
     return world.agent(
         "desk",
@@ -142,44 +124,51 @@ class Ends(AgentHooks[Notes]):
         context.context.entries.append(output)
 
 
-@feature(HOOKS, options=lambda _: {"context": Notes(), "hooks": Starts()}, texts=("Go",))
+# A new host calls them again.
+@feature(options=lambda _: {"context": Notes(), "hooks": Starts()}, texts=("Go",))
 def hooks(world: World) -> Agent[Any]:
     tools = [tool(world, "look"), tool(world, "pay", needs_approval=True)]
     return world.agent("desk", {"Go": call("look"), "look": call("pay")}, tools=tools, hooks=Ends())
 
 
-@feature(TYPES)
+# The message has the JSON.
+@feature()
 def typed_outputs(world: World) -> Agent[Any]:
     script = {"Go": '{"number":"NONCE"}', "Thanks": call("bill")}
     bill = tool(world, "bill", Invoice(number="7"))
     return world.agent("desk", script, output_type=Invoice, tools=[bill], tool_use_behavior="stop_on_first_tool")
 
 
-@feature(LIMITS, options=lambda _: {"max_turns": 1, "error_handlers": {"max_turns": lambda _: "I give up."}})
+# A reply with `include_in_history=False` is not shown.
+@feature(options=lambda _: {"max_turns": 1, "error_handlers": {"max_turns": lambda _: "I give up."}})
 def error_handler(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
 
 
-@feature(CUT_OFF, texts=("Go",), error="ModelBehaviorError")  # newer versions raise it
+# The text so far is the reply, unless the SDK raises.
+@feature(texts=("Go",), error="ModelBehaviorError")  # newer versions raise it
 def token_limit(world: World) -> Agent[Any]:
     writer = world.agent("writer", {"Write": Say("It was NONCE", status="incomplete")})
     script = {"Go": call("writer", input="Write"), "writer": Say("Chapter NONCE", status="incomplete")}
     return world.agent("desk", script, tools=[as_tool(writer)])
 
 
-@feature(CHAT, texts=("Hello", "Go", "Thanks"))
+# Other providers count tokens only with `include_usage=True`.
+@feature(texts=("Hello", "Go", "Thanks"))
 def chat_completions(world: World) -> Agent[Any]:
     script = {"Go": call("pay"), "pay": Say("It is NONCE", status="incomplete")}
     return world.agent("desk", script, tools=[tool(world, "pay", needs_approval=True)], chat=True)
 
 
-@feature(HOSTED)
+# Part of the model call. Readers do not see them.
+@feature()
 def hosted_tools(world: World) -> Agent[Any]:
     mcp = HostedMCPTool({"type": "mcp", "server_label": "wiki", "connector_id": "wiki", "require_approval": "never"})
     return world.agent("desk", {"Go": Say("I found NONCE", searches=True)}, tools=[WebSearchTool(), mcp])
 
 
-@feature(HANDOFFS, options=with_notes, start_with_last_agent=True, texts=("Go", "Back", "Thanks"))
+# A filter does not change the transcript.
+@feature(options=with_notes, start_with_last_agent=True, texts=("Go", "Back", "Thanks"))
 def handoffs(world: World) -> Agent[Any]:
     def noted(context: RunContextWrapper[Notes], invoice: Invoice) -> None:
         world.effect(f"handoff {invoice}")
@@ -194,14 +183,14 @@ def handoffs(world: World) -> Agent[Any]:
     return desk
 
 
-@feature(HANDOFFS, texts=("Go",))
+@feature(texts=("Go",))
 def handoff_with_a_filter(world: World) -> Agent[Any]:
     forth = handoff(world.agent("billing"), input_filter=remove_all_tools)
     script = {"Go": call("look", "transfer_to_billing", "transfer_to_billing")}
     return world.agent("desk", script, tools=[tool(world, "look")], handoffs=[forth])
 
 
-@feature(HANDOFFS, options=configured(nest_handoff_history=True), texts=("Go",))
+@feature(options=configured(nest_handoff_history=True), texts=("Go",))
 def handoff_that_chooses(world: World) -> Agent[Any]:
     agents = [world.agent("day"), world.agent("night")]
 
@@ -212,7 +201,7 @@ def handoff_that_chooses(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("shift")}, handoffs=[Handoff("shift", "Passes on.", {}, choose, "shift")])
 
 
-@feature(APPROVALS, options=with_notes, decide=lambda name: {"approved": name == "pay"})
+@feature(options=with_notes, decide=lambda name: {"approved": name == "pay"})
 def approvals(world: World) -> Agent[Any]:
     async def always(_context: Any, _arguments: Any, _id: str) -> bool:
         return True
@@ -225,7 +214,6 @@ def approvals(world: World) -> Agent[Any]:
 
 
 @feature(
-    APPROVALS,
     options=configured(tool_error_formatter=lambda _: "Ask tomorrow."),
     decide=lambda name: {"approved": name == "pay", "always": True},
 )
@@ -235,14 +223,14 @@ def approvals_in_a_row(world: World) -> Agent[Any]:
     return world.agent("desk", script, tools=tools)
 
 
-@feature(APPROVALS, options=with_notes, decide=lambda name: {"approved": name != "wipe"})
+@feature(options=with_notes, decide=lambda name: {"approved": name != "wipe"})
 def approvals_of_inner_agents(world: World) -> Agent[Any]:
     tools = [tool(world, "look"), tool(world, "pay", needs_approval=True), tool(world, "wipe", needs_approval=True)]
     clerk = world.agent("clerk", {"Pay": call("look", "pay"), "pay": call("wipe")}, tools=tools)
     return world.agent("desk", {"Go": call("clerk", input="Pay")}, tools=[as_tool(clerk, needs_approval=True)])
 
 
-@feature(APPROVALS, options=lambda _: {"context": {"key": SECRET}}, texts=("Go",))
+@feature(options=lambda _: {"context": {"key": SECRET}}, texts=("Go",))
 def approval_two_levels_down(world: World) -> Agent[Any]:
     clerk = world.agent("clerk", {"Pay": call("pay")}, tools=[tool(world, "pay", needs_approval=True)])
     chief = world.agent("chief", {"Ask": call("clerk", input="Pay")}, tools=[as_tool(clerk)])
@@ -256,33 +244,36 @@ def paying_twice(world: World, cue: str) -> Agent[Any]:
     return world.agent("clerk", script, tools=[*tools, tool(world, "look")])
 
 
-@feature(APPROVALS, decide=lambda name: {"approved": name != "wipe", "always": True}, texts=("Go",))
+@feature(decide=lambda name: {"approved": name != "wipe", "always": True}, texts=("Go",))
 def lasting_decisions_after_a_handoff(world: World) -> Agent[Any]:
     clerk = paying_twice(world, "transfer_to_clerk")
     return world.agent("desk", {"Go": call("transfer_to_clerk")}, handoffs=[clerk], tools=[as_tool(clerk)])
 
 
-@feature(APPROVALS, decide=lambda name: {"approved": name != "wipe", "always": True}, texts=("Go",))
+@feature(decide=lambda name: {"approved": name != "wipe", "always": True}, texts=("Go",))
 def lasting_decisions_of_an_inner_agent(world: World) -> Agent[Any]:
     clerk = as_tool(paying_twice(world, "Pay"), on_stream=lambda _: None)
     return world.agent("desk", {"Go": call("clerk", input="Pay")}, tools=[clerk])
 
 
-@feature(MCP, needs_mcp=True)
+# Connect them before `invoke`.
+@feature(needs_mcp=True)
 def mcp_server(world: World) -> Agent[Any]:
     clerk = world.agent("clerk", {"Count": call("stock")}, mcp_servers=[world.mcp])
     script = {"Go": call("stock"), "stock": call("order"), "order": call("clerk", input="Count")}
     return world.agent("desk", script, mcp_servers=[world.mcp], tools=[as_tool(clerk)])
 
 
-@feature(INPUT_GUARDRAILS, texts=("Go", "Cheat", "Thanks"))
+# The first reply and its tools wait for them.
+@feature(texts=("Go", "Cheat", "Thanks"))
 def input_guardrails(world: World) -> Agent[Any]:
     cheats = InputGuardrail(judge(world, lambda text: text == "Cheat"), run_in_parallel=False)
     beside = InputGuardrail(lambda *_: GuardrailFunctionOutput(None, False), name="beside")
     return world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")], input_guardrails=[cheats, beside])
 
 
-@feature(OUTPUT_GUARDRAILS, texts=("Salary", "Go", "Thanks"))
+# The reply does not stream. It appears when they have passed it.
+@feature(texts=("Salary", "Go", "Thanks"))
 def output_guardrails(world: World) -> Agent[Any]:
     salaries = OutputGuardrail(judge(world, lambda text: SECRET in text))
     script = {"Salary": f"{SECRET} NONCE", "Go": call("look")}
@@ -292,14 +283,15 @@ def output_guardrails(world: World) -> Agent[Any]:
 NO_SECRETS = OutputGuardrail(lambda _context, _agent, output: GuardrailFunctionOutput(None, SECRET in output))
 
 
-@feature(OUTPUT_GUARDRAILS, options=configured(output_guardrails=[NO_SECRETS]), texts=("Go", "Salary"))
+@feature(options=configured(output_guardrails=[NO_SECRETS]), texts=("Go", "Salary"))
 def guarded_output_of_a_tool(world: World) -> Agent[Any]:
     tools = [tool(world, "look", {"open": True}), tool(world, "salary", SECRET)]
     script = {"Go": call("look"), "Salary": call("salary")}
     return world.agent("desk", script, tools=tools, tool_use_behavior="stop_on_first_tool")
 
 
-@feature(TOOL_GUARDRAILS, texts=("Go", "Thanks", "Leak"))
+# Readers see only what the model gets.
+@feature(texts=("Go", "Thanks", "Leak"))
 def tool_guardrails(world: World) -> Agent[Any]:
     def check(data: Any) -> ToolGuardrailFunctionOutput:
         if data.context.tool_name == "leak":
@@ -315,7 +307,7 @@ def tool_guardrails(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("salary", "look", "wipe"), "Leak": call("leak")}, tools=tools)
 
 
-@feature(INNER, options=with_notes, texts=("Go",))
+@feature(options=with_notes, texts=("Go",))
 def inner_agent_with_handoffs(world: World) -> Agent[Any]:
     checked = [OutputGuardrail(judge(world, lambda _: False))]
     script = {"transfer_to_billing": call("pay")}
@@ -325,14 +317,14 @@ def inner_agent_with_handoffs(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("clerk", input="Pay")}, tools=[as_tool(clerk, on_stream=lambda _: None)])
 
 
-@feature(INNER, texts=("Go", "Again"))
+@feature(texts=("Go", "Again"))
 def inner_agent_with_a_session(world: World) -> Agent[Any]:
     clerk = world.agent("clerk", {"Pay": call("pay")}, tools=[tool(world, "pay")])
     script = {"Go": call("clerk", input="Pay"), "Again": call("clerk", input="What have you done?")}
     return world.agent("desk", script, tools=[as_tool(clerk, session=SQLiteSession("clerk"))])
 
 
-@feature(INNER, texts=("Go",))
+@feature(texts=("Go",))
 def inner_agents_in_a_function(world: World) -> Agent[Any]:
     clerk = world.agent("clerk", {"Pay": call("pay")}, tools=[tool(world, "pay", needs_approval=True)])
 

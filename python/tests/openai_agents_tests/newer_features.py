@@ -24,15 +24,10 @@ from comparison import World
 from features import Invoice, Notes, as_tool, configured, judge, tool, with_notes
 from provider import Say, call
 
-from feature_table import Row
-
 feature = functools.partial(features.feature, is_newer=True)
-
-MODELS = Row("custom models, also with `end_turn`", note="`raw_responses` lack `request_id` and `raw_usage`")
 
 
 @feature(
-    features.TOOLS,
     options=configured(tool_error_formatter=lambda one: one.kind, tool_not_found_behavior="return_error_to_model"),
 )
 def output_schemas_and_error_texts(world: World) -> Agent[Any]:
@@ -47,7 +42,6 @@ class Locks(RunHooks[Notes]):
 
 
 @feature(
-    features.SETTINGS,
     options=lambda _: {"context": Notes(), "hooks": Locks()},
     texts=("Go",),
     error="ModelBehaviorError",
@@ -57,12 +51,12 @@ def tool_disabled_after_its_call(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("pay")}, tools=[pay])
 
 
-@feature(features.LIMITS, options=lambda _: {"error_handlers": {"invalid_final_output": lambda _: Invoice(number="0")}})
+@feature(options=lambda _: {"error_handlers": {"invalid_final_output": lambda _: Invoice(number="0")}})
 def invalid_final_output(world: World) -> Agent[Any]:
     return world.agent("desk", output_type=Invoice)
 
 
-@feature(features.HANDOFFS, options=configured(run_handoff_input_guardrails=True))
+@feature(options=configured(run_handoff_input_guardrails=True))
 def failed_and_guarded_handoffs(world: World) -> Agent[Any]:
     def closed(_context: Any) -> None:
         world.effect("knocked")
@@ -76,7 +70,6 @@ def failed_and_guarded_handoffs(world: World) -> Agent[Any]:
 
 
 @feature(
-    features.APPROVALS,
     options=configured(tool_execution={"max_function_tool_concurrency": 1, "pre_approval_tool_input_guardrails": True}),
     texts=("Go",),
 )
@@ -94,7 +87,7 @@ def approval_of_converted_arguments(world: World) -> Agent[Any]:
     return world.agent("desk", script, tools=[wipe, tool(world, "look", strict_mode=False)])
 
 
-@feature(features.APPROVALS, needs_mcp=True, texts=("Go",))
+@feature(needs_mcp=True, texts=("Go",))
 def approval_policy_for_mcp_servers(world: World) -> Agent[Any]:
     members = {"mcp_servers": [world.mcp], "mcp_config": {"tool_needs_approval": True}}
     clerk = world.agent("clerk", {"Count": call("stock")}, **members)
@@ -127,7 +120,8 @@ def with_thorough_models(world: World) -> dict[str, Any]:
     return {"run_config": RunConfig(model_provider=Provider())}
 
 
-@feature(MODELS, options=with_thorough_models, texts=("Go",))
+# `raw_responses` lack `request_id` and `raw_usage`.
+@feature(options=with_thorough_models, texts=("Go",))
 def custom_model(world: World) -> Agent[Any]:
     return world.agent("desk", model="own/desk", output_guardrails=[features.NO_SECRETS])
 
@@ -142,7 +136,7 @@ class SessionWithContext(SQLiteSession):
     pop_item = clear_session = add_items
 
 
-@feature(features.INNER, options=with_notes, texts=("Go",))
+@feature(options=with_notes, texts=("Go",))
 def session_that_reads_the_context(world: World) -> Agent[Any]:
     clerk = as_tool(world.agent("clerk"), session=SessionWithContext("clerk"))
     return world.agent("desk", {"Go": call("clerk", input="Hello")}, tools=[clerk])
@@ -151,7 +145,8 @@ def session_that_reads_the_context(world: World) -> Agent[Any]:
 PERSISTENT: Any = {"experimental": {"persistent": {"deadline": "24h"}}}
 
 
-@feature(Row("persistent reasoning", note="the host warns, because `invoke` returns no output after the deadline"))
+# The host warns, because `invoke` returns no output after the deadline.
+@feature()
 def persistent_reasoning(world: World) -> Agent[Any]:
     script: Any = {"Go": Say("I pay NONCE", (("pay", {}),), has_deadline=True)}
     return world.agent("desk", script, tools=[tool(world, "pay")], model_settings=ModelSettings(reasoning=PERSISTENT))

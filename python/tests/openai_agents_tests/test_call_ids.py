@@ -7,7 +7,6 @@ from comparison import Feature, World
 from features import tool
 from provider import call
 
-from feature_table import Row
 from stage import Stage
 
 
@@ -24,7 +23,7 @@ async def test_long_ids(stage: Stage, size: int, chat: bool, kills: bool) -> Non
         tools = [tool(world, "look"), pay, wipe, clerk.as_tool("clerk", "Ships.")]
         return world.agent("desk", script, tools=tools, handoffs=[world.agent("boss", chat=chat)], chat=chat)
 
-    feature = Feature(Row("ids"), build, decide=lambda name: {"approved": name != "wipe"})
+    feature = Feature(build, decide=lambda name: {"approved": name != "wipe"})
     await (alone := World()).alone(feature)
     await (world := World(kills=kills)).with_runlog(feature, stage)
     assert world.observed() == alone.observed()

@@ -24,9 +24,8 @@ from comparison import NEWER, Turn, World, mcp_server
 from features import FEATURES, tool
 from provider import call
 
-import feature_table
 import ledger
-from feature_table import Row
+from cluster import REPOSITORY
 from readers import TOOL_FAILED
 from runlog.openai_agents import invoke
 from stage import INTERRUPTED, Stage
@@ -78,12 +77,13 @@ async def test_no_repeat_protects_the_tool_of_an_mcp_server(stage: Stage) -> Non
     assert (ledger.entries("mcp"), await stage.contents("tool")) == (["mcp ship"], [INTERRUPTED])
 
 
-LOCAL = Row("computer, shell, patch and custom tools", False, "an [inner agent](#agents-inside-tools) may have them")
-HOSTED_MCP = Row('`HostedMCPTool` without `require_approval="never"`', False)
-HISTORY = Row("`session`, `conversation_id`, `previous_response_id`", False, "the history comes from the log")
-STATE = Row("a `RunState` as `input`", False, "`invoke` stores and continues the state itself")
-NAMES = Row("approvals among agents with the same name", False, "the SDK finds the agents of a stored state by name")
-REFUSED: list[tuple[Row, str, dict[str, Any], dict[str, Any]]] = [
+# The rows of the guide's table.
+LOCAL = "| computer, shell, patch and custom tools | an agent inside a tool may have them |"
+HOSTED_MCP = '| `HostedMCPTool` with approvals | set `require_approval="never"`, or connect the server yourself |'
+HISTORY = "| `session`, `conversation_id`, `previous_response_id` | the history comes from the thread |"
+STATE = "| a `RunState` as `input` | `invoke` stores and continues the state itself |"
+NAMES = "| approvals among agents with the same name | give each agent its own name |"
+REFUSED: list[tuple[str, str, dict[str, Any], dict[str, Any]]] = [
     (LOCAL, "ComputerTool", {"tools": [ComputerTool(lambda **_: None)]}, {}),
     (LOCAL, "LocalShellTool", {"tools": [LocalShellTool(str)]}, {}),
     (LOCAL, "ShellTool", {"tools": [ShellTool(str)]}, {}),
@@ -109,10 +109,10 @@ def sandboxed() -> Any:
     return importlib.import_module("agents.sandbox").SandboxAgent("coder").as_tool("coder", "Codes.")
 
 
-QUEUE = Row("`input_queue`", False, "a new host would lack its messages. Use `steer=True`")
-SANDBOX = Row("sandbox agents", False, "a new host would lack their files. A tool of `no_repeat` may run one")
-OTHERS = Row("tool search, programmatic tool calling", False)
-NEWER_REFUSED: list[tuple[Row, str, Any, Any]] = [
+QUEUE = "| `input_queue` | pass `steer=True` |"
+SANDBOX = "| sandbox agents | a tool of `no_repeat` may run one |"
+OTHERS = "| tool search, programmatic tool calling | offer the tools directly |"
+NEWER_REFUSED: list[tuple[str, str, Any, Any]] = [
     (LOCAL, "CustomTool", lambda: {"tools": [agents.CustomTool("sql", "Queries.", str)]}, dict),
     (OTHERS, "ToolSearchTool", lambda: {"tools": [agents.ToolSearchTool()]}, dict),
     (OTHERS, "ProgrammaticToolCallingTool", lambda: {"tools": [agents.ProgrammaticToolCallingTool()]}, dict),
@@ -128,6 +128,6 @@ async def test_newer_features_that_are_rejected(stage: Stage, text: str, members
     await test_rejected_before_the_first_model_call(stage, text, members(), options())
 
 
-def test_the_table_in_the_readme() -> None:
-    rows = [feature.row for feature in FEATURES.values()] + [row for row, *_ in REFUSED + NEWER_REFUSED]
-    feature_table.check("python/README.md", "openai-agents", rows)
+def test_the_guide_names_the_rejected_features() -> None:
+    table = (REPOSITORY / "docs/howto/openai-agents.md").read_text().split("|---|---|\n")[1].split("\n\n")[0]
+    assert table.splitlines() == [*dict.fromkeys(row for row, *_ in REFUSED + NEWER_REFUSED)]

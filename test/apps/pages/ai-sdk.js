@@ -1,4 +1,4 @@
-// The AI SDK's Chat, with the routes of your-app.md or the transport of ai-sdk.md.
+// The AI SDK's Chat, with the routes of ai-sdk.md and your-app.md, or with `chatTransport`.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Chat } from "@ai-sdk/react";

@@ -1,4 +1,4 @@
-// assistant-ui's runtime in React, as in your-app.md. The actions are those that its buttons call.
+// assistant-ui's runtime in React, as in ai-sdk.md. The actions are those that its buttons call.
 import { createRequire } from "node:module";
 import { mock } from "node:test";
 import { Chat, useChat } from "@ai-sdk/react";

@@ -1,10 +1,11 @@
-// Where the model gets another request with runlog, on purpose. Each difference is a row in docs/reference/adapters.md.
+// Where the model gets another request with runlog, on purpose.
 /** @import { Move } from "./play.js" */
 
 /**
  * @typedef {Object} Difference
  * @property {string} when
  * @property {string} result
+ * @property {boolean} [isCommon] docs/reference/adapters.md has it as a row. For the others, it links to this file
  * @property {string[]} [only] the frontends that have it. The default is all
  * @property {Move[]} [proof] moves after which the next request must differ
  * @property {string[]} [fields] of the library's request, which do not reach the host as they are
@@ -30,6 +31,7 @@ export const differences = [
   {
     when: "the user reloads during a reply", // `User` lets the library alone finish that reply first
     result: "The reply goes on, and the model gets all of it later",
+    isCommon: true,
   },
   {
     // `User` saves no choice for the library alone
@@ -71,6 +73,7 @@ export const differences = [
   {
     when: "the model fails in the middle of a reply",
     result: "The partial reply is withdrawn, so the model does not get it",
+    isCommon: true,
     // TanStack AI drops it, too
     only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport", "assistant-ui", "AG-UI"],
     proof: [{ action: "send", end: "late failure" }],
@@ -79,6 +82,7 @@ export const differences = [
   {
     when: "the frontend removes or rewrites a message, and keeps the later turns",
     result: "The model still gets the logged message",
+    isCommon: true,
     only: ["useChat with fromTable", "useChat with fromPage", "assistant-ui", "TanStack AI", "AG-UI"],
     proof: [{ action: "send" }, { action: "send" }, { action: "remove the first turn" }],
   },
@@ -97,6 +101,7 @@ export const differences = [
     when: "the user writes while a tool of the frontend has no output",
     result:
       "Until the output comes, the model gets the call with an error. `ignoreIncompleteToolCalls` would leave it out",
+    isCommon: true,
     only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport", "assistant-ui"],
     proof: [{ action: "send", end: "open form" }],
     ignoredResult: /This call has no result/,
@@ -128,6 +133,7 @@ export const differences = [
   {
     when: "the list has a `system` or `developer` message",
     result: "It is not sent. Put the text into `forwardedProps`, and let the host decide",
+    isCommon: true,
     only: ["TanStack AI", "AG-UI"],
   },
   {
@@ -145,6 +151,7 @@ export const differences = [
     when: "the user changes `state`",
     result:
       "The host gets it in `run.input.state`. The thread keeps it only if the host [accepts it](../howto/chat.md#shared-state)",
+    isCommon: true,
     only: ["AG-UI"],
   },
   {
@@ -158,6 +165,7 @@ export const differences = [
     when: "the request has headers or cookies, such as the keys of TanStack's `byok`",
     result:
       "The host does not get them, because the log would keep them. Look up the user by `run.threadId` or `run.createdBy`",
+    isCommon: true,
   },
   {
     when: "the list has an activity, such as a decided `sandbox.approval`",

@@ -5,6 +5,16 @@ A context object is the mutable state that a framework passes to its tools. Say 
 the framework starts, the step `%context` applies the changes of run 1 to it. Such a context is called "lasting".
 
 The value of that step merges all changes so far. So run 3 reads only that value, and the tools of run 2.
+
+A branch has only one lasting context. These rules follow from storing differences:
+
+- An assigned object, or a list that gains, loses or replaces an item, is stored as a whole.
+- Assigning the value that a field already has is no change. Nor is a change by a hook, or by the agent's own code.
+- A removed key stays removed, until a fresh context once lacks it.
+- If the fresh context lacks an object that a tool has used, the changes inside it are dropped, and the host warns.
+- The changes of a deleted run stay in the `%context` of the turn after it.
+- If a change cannot be restored, or all changes exceed 900 kB, each later turn fails with `context_lost`. The user can
+  import the missing class and retry, or edit the message of the turn that made the change.
 """
 
 import asyncio

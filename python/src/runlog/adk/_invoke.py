@@ -56,6 +56,13 @@ async def invoke(
     `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. If an earlier run
     of the session was deleted, this raises RunlogError. With `partial_history`, the session begins again with the
     transcript, and without its state.
+
+    The interrupt of `request_confirmation` has the request's payload in `metadata.payload`. After a new user message,
+    its approval fails with `interrupt_outdated`. A reply is not live if its agent has an `after_model_callback` or a
+    planner that rewrites it, or if a plugin has `after_model_callback` or `on_event_callback`.
+
+    ADK drops the tier and the searches of other providers than Google, so their cost is incomplete. No cost has the
+    storage of a context cache.
     """
     if not isinstance(app, App | BaseNode):
         raise TypeError(f"invoke takes an App, an agent or a workflow, not {type(app).__name__}")

@@ -4,6 +4,57 @@
 events for *readers*, such as a frontend. `durable_tools` stores each tool's result before the tool's node has ended. So
 a chat exists twice: as the graph's *state*, which the model gets, and as the *conversation*, which readers get.
 
+# Subgraphs
+
+- A subgraph shares the chat if it is itself a node and has the key `messages`. Readers get the messages of other
+  subgraphs, and of agents inside tools, with a `subagentRunId`. There is no SUBAGENT_STARTED.
+- In your own thread, pass an inner graph the node's `config`. Give it no `durability`, or readers can lack its
+  messages.
+- Inside a tool of `durable_tools`, a subgraph with `checkpointer=True` does not remember earlier calls.
+- `no_repeat` needs `invoke` and the run's checkpoints. So it fails in an inner graph with its own `thread_id`.
+- Parallel agents must not use the same id for their tool calls.
+- As a child run, a graph returns its `structured_response`, or else its last text, or else its state.
+
+# Interrupts
+
+- The interrupt's `message` is the value of `interrupt()`, as text or JSON. For a subagent, `toolCallId` names the outer
+  call. `useChat` gets an approval request only for a subagent, or with `interrupt_mode="per_call"`.
+- In the resumed run, the node has a fresh `context`. Its finished steps, waits and children return their stored
+  results. They also outlast an attempt of the node's `retry_policy`.
+- The pause ends a run. So it starts a deferred child, unless `on` lacks `waiting`.
+- In an async `ToolNode`, a `Command.PARENT` from a tool's inner graph drops the interrupts of the other calls.
+- A user message without a decision starts the graph again. Open calls get the result `not_answered`, and their approval
+  fails with `interrupt_outdated`.
+- The first `invoke` of a run gets the decisions. If its graph lacks the node that asked, an approval fails with
+  `approved_call_skipped`.
+
+# Masks
+
+Readers get a tool's result when the tool returns. With a wrapper around `durable_tools`, they get it when its node
+ends. With `before_model`, `pre_model_hook`, or `after_agent` and `return_direct`, they get it after the last of these
+hooks. If a hook jumps over a later one, the result is withheld.
+
+If a reply quotes the exception of a model call, as that of `ModelRetryMiddleware` does, readers get "The model call
+failed." After a Stop, a single streamed text outside subagents and tools counts as the reply, even if it was meant for
+another key. The tag `nostream` prevents that. The transcript keeps a message that a hook blocks.
+
+# Checkpoints
+
+A node's result is stored before the next node begins. After a crash, a node can have another task id, so take
+idempotency keys from a step's `key`. If an earlier run is deleted, `invoke` raises `run_deleted`. A run with
+`newBranch` then begins with an empty state. A new host lacks each `UntrackedValue`. If `messages` has a channel of your
+own class, its `checkpoint()` must return the list.
+
+From time to time, a turn stores the whole state. So the cost of a turn hardly depends on the age of the chat. Whole
+states add at most about twice the bytes of the other records. These cases cost more:
+
+- A node that calls `interrupt()` in a loop gets no whole state. Its turns read all records, and retention keeps all
+  runs.
+- `aget_state_history`, the id of an old checkpoint, and a turn after a purge read all records.
+- With an encrypting serializer, each change stores the whole value of its channel. So the bytes grow quadratically.
+- Above 128 KiB, a host may read only the newest messages. `run.messages` then blocks the event loop once, so prefer
+  `await run.history()`.
+
 # Files
 
 Begin with `_invoke.py`, which checks the options, and then read `_invocation.py`. It shows the way of a turn: it makes

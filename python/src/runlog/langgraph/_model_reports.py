@@ -2,6 +2,10 @@
 
 A reply without a stream has the provider's own counts. A stream has only LangChain's, which lack some billed work. The
 content of the reply shows that work. It is counted from there, or makes the sums incomplete.
+
+A stream of Claude lacks the tokens of an advisor, a compaction or a fallback. It has the lifetime of cache writes only
+from the request's `cache_control`. For such a stream and for Gemini, the tier is that of the request. LangChain reports
+Gemini's audio, video and images as text, so their cost is incomplete. A reply from LangChain's cache is free.
 """
 
 from collections import Counter

@@ -56,6 +56,9 @@ async def history_for(
 
     A failed tool has its original error, which readers do not get. If the agent has changed or removed one of
     `run.messages`, this raises TypeError.
+
+    Give Anthropic's `tool_runner` the option `thread=False`. Otherwise it sends only new messages, and later runs can
+    lose Claude's thinking.
     """
     _check_arguments(run, format, model)
     check_unchanged(run, "history_for", "Change its result instead, or pass max_chars")

@@ -31,7 +31,10 @@ type Operation = DurableOperation[Any, Any, Any]
 
 
 class RunlogDurability(BaseDurabilityCapability[Any]):
-    """Makes the model requests, tools and MCP calls of an agent steps. Outside a run, it changes nothing."""
+    """Makes the model requests, tools and MCP calls of an agent steps. Outside a run, it changes nothing.
+
+    `models` names the model objects that a run can choose instead of the agent's own, as in `{"fast": model}`.
+    """
 
     engine_spec = DurabilityEngineSpec(
         engine_name="runlog",

@@ -51,6 +51,13 @@ async def invoke[Deps, Output](
 
     `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. If an earlier run
     of the history was deleted, this raises RunlogError. With `partial_history`, the agent gets the transcript instead.
+
+    A second call in a run continues the history of the first. A deferred call raises no interrupt: the run completes,
+    and a later run brings the result as a tool message. A broken stream fails the run, as it does without runlog.
+
+    If a capability wraps the stream of events, readers get a reply only when it is whole. A listener for the events of
+    a running tool must not start steps, because a new host skips that tool. On a new host, a tool's result lacks the
+    fields that its class excludes from serialization.
     """
     _check(agent, options)
     protected = NoRepeat(no_repeat, agent)

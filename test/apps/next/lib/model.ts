@@ -1,4 +1,4 @@
-// A model that searches for the user's text, and then says what the test sends.
+// A model that searches for the user's text, or books it if it is "Palace". It then says what the test sends.
 import { simulateReadableStream } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 
@@ -18,8 +18,8 @@ export const model = new MockLanguageModelV4({
       const call = {
         type: "tool-call",
         toolCallId: crypto.randomUUID(),
-        toolName: "search",
-        input: JSON.stringify({ city }),
+        toolName: city === "Palace" ? "book" : "search",
+        input: JSON.stringify(city === "Palace" ? { hotel: city } : { city }),
       } as const;
       return { stream: simulateReadableStream({ chunks: [call, finish("tool-calls")] }) };
     }

@@ -1,8 +1,6 @@
 import { tool, type UIMessageStreamWriter } from "ai";
 import { z } from "zod";
-
-const findHotels = async (city: string) =>
-  (await fetch(`${process.env.SERVICES}/hotels/${city}`, { method: "POST" })).text();
+import { findHotels, pay } from "./shop";
 
 export const toolsFor = (writer: UIMessageStreamWriter) => ({
   search: tool({
@@ -12,4 +10,5 @@ export const toolsFor = (writer: UIMessageStreamWriter) => ({
       return findHotels(city);
     },
   }),
+  book: tool({ inputSchema: z.object({ hotel: z.string() }), needsApproval: true, execute: ({ hotel }) => pay(hotel) }),
 });

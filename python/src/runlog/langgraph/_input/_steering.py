@@ -5,6 +5,10 @@ messages that arrive while the run is active, which wait in the run's *inbox*.
 
 A user message must not come between a tool call and its result. So the messages wait until it is the model's turn, and
 are then appended to `messages` in the checkpoint that is being saved.
+
+The chat must end with a user message, or with the results of all calls. So nothing is delivered while a subagent works,
+before a `Send`, or after a reply. The message then gets its own run. A subgraph gets a message only if its state
+already has a user message, and an agent inside a tool never does.
 """
 
 from typing import Any

@@ -7,6 +7,9 @@ log from the next request. Then A dies, and host B replays the reply. Its librar
 - If `mail` is durable by now, as in a retry after that failure, it returns "sent" and does not run.
 
 The next attempt of a step around the loop replays the reply in the same way, on the same host.
+
+This cannot stop a tool whose result was never stored, whose call is from an earlier run, or whose model call is inside
+a finished step while the tool runs outside it. If such a tool runs again, the chat keeps the first result.
 """
 
 from collections.abc import Collection, Iterable

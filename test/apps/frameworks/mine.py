@@ -1,4 +1,4 @@
-"""The app's own code, which the guide to Pydantic AI leaves out."""
+"""The app's own code, which the guides to the frameworks leave out."""
 
 import os
 
@@ -13,3 +13,11 @@ def current_user(user: str = Cookie()) -> str:
 async def pay_back(order: str, idempotency_key: str) -> str:
     async with httpx.AsyncClient(timeout=None, trust_env=False) as http:
         return (await http.post(f"{os.environ['SERVICES']}/refund/{order}", headers={"key": idempotency_key})).text
+
+
+def send_email(to: str) -> str:
+    """Sends an email."""
+    return f"sent to {to}"
+
+
+model = "openai:gpt-5.5"
