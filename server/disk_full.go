@@ -17,6 +17,9 @@ import (
 
 // While its disk is full, a node is suspended: it closes its files, and serves only the reason and its metrics. This file has that
 // state, the warning before it, and the metrics that a node has in every state.
+//
+// If another program takes the last free space within a second, the node can end with a bus error before it is suspended.
+// Nothing is lost then, and the node only needs a restart.
 
 // errDiskFull closes a node. It is opened again when its disk has space.
 var errDiskFull = errors.New("the disk is full")

@@ -110,6 +110,7 @@ spec:
   replicas: 3
   # No node is ready before a majority runs, so all must start together. With this policy, a rollout can delete a pod
   # while another one is down. So apply a change or restart the pods only while all of them are ready.
+  # The feature gate MaxUnavailableStatefulSet prevents this, but its default differs between versions of Kubernetes.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: runlog}

@@ -64,7 +64,7 @@ func (b *builder) startLastCall() (entry object) {
 	return b.startCall(b.assistant("last-answer"), lastCall, nil)
 }
 
-// abandonLastCall expects the result that "Closers" in docs/reference/events.md describes.
+// abandonLastCall expects the result that docs/reference/events.md#when-the-cluster-ends-a-run describes.
 func (b *builder) abandonLastCall(reason string) {
 	result := Text{`{\"status\":\"interrupted\",\"reason\":\"` + reason + `\"}`}
 	b.expectResult(b.startLastCall(), "interrupted", result)["metadata"] = object{"interrupted": true}

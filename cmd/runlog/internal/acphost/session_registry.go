@@ -26,6 +26,8 @@ type sessions struct {
 	early    map[string][]json.RawMessage // updates about new sessions that arrived before their ids
 }
 
+// newSessions returns an empty registry. The id of each session begins with the prefix of the host's key. Then comes
+// acp-AGENT~WORKSPACE-, or acp-AGENT- for a host with --shared-files.
 func newSessions(prefix, agent string) *sessions {
 	return &sessions{prefix: prefix + "acp-" + agent + "-", byID: map[event.ThreadID]*session{}, byNative: map[string]*session{}}
 }
