@@ -3156,7 +3156,7 @@ components:
       properties: {type: {type: string, minLength: 1}}
     Events: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/Event"}}
     # The name of a oneOf must sort after the names of its objects. Otherwise the default Java client of openapi-generator
-    # drops their additional properties: see docs/internals/workarounds.md.
+    # drops their additional properties: see test/openapi/clients.test.js.
     EventBatch:
       description: The events of one append.
       oneOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/Events"}]

@@ -11,7 +11,8 @@ import (
 )
 
 // SnapshotMarker is the beginning of a snapshot that this node took itself. The state is in Badger. It is exported when
-// the snapshot is opened for another node.
+// the snapshot is opened for another node. The applied index follows the marker, as 16 hex digits. The snapshot of another
+// node is an export instead.
 const SnapshotMarker = "RUNLOGM1"
 
 // Snapshot is called on Raft's FSM goroutine. The snapshot contains no state. Persist waits until Badger has everything

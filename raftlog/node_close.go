@@ -23,7 +23,8 @@ func (n *Node) shutdown() error {
 	}
 	cancel()
 	n.stop() // ends the background loops
-	// Raft may leave futures without a result when it shuts down. So everything that waits for one must end first.
+	// Raft may leave futures without a result when it shuts down (hashicorp/raft#498). So everything that waits for one must
+	// end first.
 	if !n.committer.drain() {
 		n.logger.Error("closing with proposals in flight")
 	}

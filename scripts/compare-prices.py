@@ -5,6 +5,23 @@
     python scripts/compare-prices.py http://127.0.0.1:4437
 
 It writes one run for each model and case. It prints a table, and then each cost that differs although it is complete.
+These are the results for the 5,134 models of LiteLLM 1.116.0:
+
+    call                            agree   marked as incomplete   differ   only the node has a price
+    plain, and with reasoning       4,941     177                    10     6
+    reads and writes of the cache   4,691     177                   260     6
+    a long prompt                   4,920     177                    31     6
+    a cache for an hour               362   4,772                     0     0
+    the priority tier               1,135   3,934                    65     0
+    the flex tier                     997   4,137                     0     0
+    three searches                    656   4,478                     0     0
+
+A marked call lacks a price in the file. Where the two differ, the node follows the model's entry, and LiteLLM has code
+for one vendor:
+
+- For Fireworks, it halves the price of cached tokens if the entry has none. It ignores the prices for priority.
+- For Perplexity, it ignores the prices for long prompts, for writes of the cache and for each request.
+- It takes another entry for five size classes of Together, and for one model of Perplexity.
 """
 
 import collections

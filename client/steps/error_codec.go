@@ -116,7 +116,8 @@ var matchedByMethods = []error{
 	fs.ErrInvalid, fs.ErrPermission, fs.ErrExist, fs.ErrNotExist, fs.ErrClosed,
 }
 
-// markOf identifies an error in all processes, by its type and its text. Stored marks depend on it.
+// markOf identifies an error in all processes, by its type and its text. Stored marks depend on it. A mark is the
+// first 8 bytes of SHA-256 over the type, a zero byte and the text, in hex.
 func markOf(err error) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%v", typeOf(err), err))
 	return hex.EncodeToString(sum[:8])

@@ -41,6 +41,7 @@ func Unseal(key, sealed []byte) ([]byte, error) {
 //
 // Badger moves values that are still used from old files of its value log to new ones, and then deletes the old files.
 // A reader that looked up the value before finds nothing then, and gets no error. So the value must be looked up again.
+// Badger also reports no error for a value that it cannot read after a power cut (dgraph-io/badger#2000).
 func Sealed(txn *badger.Txn, item *badger.Item) ([]byte, error) {
 	const moves = 3 // while one value is read; in practice there are fewer
 	for range moves {

@@ -138,7 +138,13 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 	return os.Remove(path)
 }
 
-// Encode returns the content of the file.
+// Encode returns the content of the file:
+//
+//	version      u8, 1
+//	last index   uvarint
+//	count        uvarint
+//	per change   key (bytes), deleted (flag), value (bytes)
+//	checksum     CRC-32C of "large-flush" and all of the above
 func (l *LargeFlush) Encode() []byte {
 	// size is only an estimate for the buffer: 64 bytes for the header and the checksum, and 12 for a pair's lengths and flag.
 	size := 64

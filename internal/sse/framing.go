@@ -23,8 +23,8 @@ const (
 	Lines
 )
 
-// FramingFor returns the framing for a request. It recognises httpx-sse and the method sse of httpx2 by their headers: see
-// docs/internals/workarounds.md.
+// FramingFor returns the framing for a request. It recognises httpx-sse and the method sse of httpx2 by their headers. Both
+// framings are valid, so a wrong guess breaks no reader that follows the standard.
 func FramingFor(request http.Header) Framing {
 	product, _, _ := strings.Cut(request.Get("User-Agent"), "/")
 	if (product == "python-httpx" || product == "python-httpx2") && request.Get("Cache-Control") == "no-store" {

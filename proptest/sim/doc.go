@@ -30,6 +30,11 @@
 // which restores an old backup in a pause. Nothing may start before the pause ends. Then every run must end, and repeated
 // effects must keep their keys.
 //
+// The first command plays other seeds, and -without call,defer leaves features out. The second one shows programs.
+//
+//	go test -tags e2e ./proptest/sim -run Simulation -v -first 1000 -seeds 200
+//	go run ./proptest/sim/program/print -text -count 3
+//
 // To add a feature:
 //
 //  1. Add it to the generator.

@@ -15,8 +15,7 @@ import (
 // received or from a repair, replaced its log and a response was lost.
 //
 // Everything up to a snapshot is committed, so the leader has the same entries there (Ongaro's thesis, sections 3.6.3
-// and 5.1; docs/internals/workarounds.md). Matching removes these entries from the message, so the rest
-// follows the entries that the follower has.
+// and 5.1). Matching removes these entries from the message, so the rest follows the entries that the follower has.
 //
 // It also lowers the message's commit index to the index of the message's last entry. The leader reads its commit index after
 // it has chosen the entries, so the commit index can be higher. Raft would then apply the follower's entries beyond the

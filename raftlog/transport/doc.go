@@ -2,7 +2,7 @@
 // and the connections of the internal RPC.
 //
 // As with Raft's own transport, a message either arrives or fails. The package does not know who the other nodes are: a
-// [Handshake] checks this. It works around faults of hashicorp/raft (docs/internals/workarounds.md):
+// [Handshake] checks this. It works around faults of hashicorp/raft:
 //
 //   - Heartbeats change Raft's state only in its main loop ([Heartbeats]).
 //   - A pipeline whose responses nobody reads any more ends.

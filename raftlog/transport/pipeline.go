@@ -11,7 +11,7 @@ import (
 //
 // A pipeline can get stuck, because Raft stops reading its responses at the first one that is negative or has a newer term, but
 // may still send. The unread responses fill the pipeline, and a later send would wait for ever. The follower would get
-// heartbeats but no entries, and the node could not shut down.
+// heartbeats but no entries, and the node could not shut down (hashicorp/raft#612).
 type transport struct{ *raft.NetworkTransport }
 
 // pipelineStall is how long a message can wait for earlier ones. A follower with a slower disk gets single messages,

@@ -1,5 +1,7 @@
 // Each frontend library plays the same moves twice: alone, and with runlog as its guide says. The model must get the
-// same requests.
+// same requests. pages/differences.js has the intended differences, and UPDATE_DOCS=1 writes them into the manual.
+//
+//   PLAYS=100 FIRST=1 node --experimental-vm-modules test/apps/pages.test.js
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -13,5 +13,10 @@
 //
 // A checker then compares each node with the responses that the clients got. It finds lost, repeated and reordered events,
 // writes of an old epoch, runs that ended too early, and responses that no single order explains (Porcupine). go test
-// ./internal/test/history shows that it finds each anomaly.
+// ./internal/test/history shows that it finds each anomaly. If no order explains a run, two files are beside the logs:
+// RUN.html shows how far the check came, and RUN.txt lists the operations.
+//
+// This command chooses the faults:
+//
+//	go test -tags e2e ./test/faults -run TestFaults -v -faults.for 1m -faults.only 'kill,two-way partition'
 package faults

@@ -38,7 +38,9 @@ test("no schema makes a generator drop fields or bits", () => {
   });
 });
 
-// docs/internals/workarounds.md has the reason. java/clients.js runs the real generator before a release.
+// In the default Java client of openapi-generator, a oneOf uses only the Gson adapters of schemas whose names sort before
+// its own. Without its adapter, an Event loses all fields but `type`. java/clients.js runs the real generator before a
+// release.
 test("the name of a oneOf sorts after the names of its objects", () => {
   const { schemas } = JSON.parse(description).components;
   for (const [name, { oneOf = [] }] of Object.entries(schemas)) {

@@ -1,4 +1,5 @@
 // An application of the last release chats without a pause, while first its nodes and then its hosts are upgraded.
+// STEPS_CHATS=20 gives each host more chats.
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { packageLevel } from "../../js/src/cluster/level-check.js";

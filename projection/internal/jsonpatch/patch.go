@@ -15,7 +15,7 @@ import (
 // calls applyPatch(document, patch, validate = true) of npm fast-json-patch 3.1.1. That library differs from the RFC in some
 // points, and this code does the same:
 //
-//   - An index can have leading zeros in add and test.
+//   - An index can have leading zeros in add and test. Version 3.2 rejects them, but stored runs must keep their state.
 //   - A move or copy to an index after the end appends.
 //   - Adding a field to a scalar document does nothing and succeeds.
 //
