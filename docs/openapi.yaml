@@ -2265,8 +2265,10 @@ paths:
             text/html:
               schema: {type: string}
         "404":
-          description: There is no such page.
+          description: There is no such page. If Accept begins with text/html, the response is a page with the search.
           content:
+            text/html:
+              schema: {type: string}
             text/plain:
               schema: {type: string}
         default: {$ref: "#/components/responses/Problem"}

@@ -18,7 +18,7 @@ func getManual(c *gin.Context) error {
 	name := strings.TrimPrefix(c.Param("page"), "/")
 	// Below /docs/source/ are the unchanged files, such as the Markdown of a page.
 	if file, ok := strings.CutPrefix(name, manual.Sources); ok {
-		return getManualSource(c, file)
+		return getManualSource(c, name, file)
 	}
 	switch name {
 	case "":
@@ -32,8 +32,7 @@ func getManual(c *gin.Context) error {
 func getManualPage(c *gin.Context, name string) error {
 	file, content, err := manual.Read(name)
 	if err != nil {
-		http.NotFound(c.Writer, c.Request)
-		return nil
+		return sendManualNotFound(c, name)
 	}
 	if path.Ext(name) != ".md" {
 		return sendManual(c, path.Ext(name), content)
@@ -48,11 +47,10 @@ func getManualPage(c *gin.Context, name string) error {
 	return sendManualPage(c, content)
 }
 
-func getManualSource(c *gin.Context, file string) error {
+func getManualSource(c *gin.Context, name, file string) error {
 	content, err := manual.Source(file)
 	if err != nil {
-		http.NotFound(c.Writer, c.Request)
-		return nil
+		return sendManualNotFound(c, name)
 	}
 	return sendManual(c, path.Ext(file), content)
 }
@@ -62,6 +60,21 @@ func getManualSearch(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
+	return sendManualPage(c, page)
+}
+
+// sendManualNotFound responds with 404. A browser gets a page with the search, and other programs get one line of text.
+func sendManualNotFound(c *gin.Context, name string) error {
+	c.Writer.Header().Add("Vary", "Accept")
+	if !strings.HasPrefix(c.GetHeader("Accept"), "text/html") || len(name) > manual.MaxNameBytes {
+		http.NotFound(c.Writer, c.Request)
+		return nil
+	}
+	page, err := manual.NotFound(name)
+	if err != nil {
+		return err
+	}
+	c.Status(http.StatusNotFound)
 	return sendManualPage(c, page)
 }
 

@@ -104,6 +104,47 @@ func TestManualAsMarkdown(t *testing.T) {
 	}
 }
 
+// At an unknown address, a browser gets a search whose links work. Other programs get one line of text.
+func TestManualNotFound(t *testing.T) {
+	t.Parallel()
+	proxy := behindProxy(t)
+	reader := manualReader{t: t, client: proxy.Client(), read: map[string]string{}}
+	const browser, line = "text/html,application/xhtml+xml,*/*;q=0.8", "404 page not found\n"
+	for _, c := range []struct{ name, accept, want string }{
+		{"kubernetes", browser, `<li><a href="howto/kubernetes.md#`},
+		{"old/guides/kubernetes.html", browser, `<li><a href="../../howto/kubernetes.md#`},
+		{"source/docs/kubernetes.md", browser, `<li><a href="../../howto/kubernetes.md#`},
+		{"howto/", browser, `action="../search"`},
+		{"howto/%22%3E%3Cb%3E%7Bmain%7D%E7%A7%9F.md", browser, `value="b main 租"`},
+		{"howto/---", browser, "Type the words"},
+		{strings.Repeat("a/", 10_000), browser, line},
+		{"kubernetes", "", line},
+		{"kubernetes", "*/*", line},
+		{"kubernetes.md", "text/markdown, text/html", line},
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, proxy.URL+"/runlog/docs/"+c.name, http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Accept", c.accept)
+		response, err := proxy.Client().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		page, isPage := string(body), response.Header.Get("Content-Security-Policy") == manualContentPolicy
+		if err != nil || response.StatusCode != http.StatusNotFound || !strings.Contains(page, c.want) || isPage == (c.want == line) {
+			t.Errorf("%.40s for %q: %s without %q (%v)", c.name, c.accept, response.Status, c.want, err)
+		}
+		if response.Header.Get("Vary") != "Accept" {
+			t.Errorf("%.40s: a cache would ignore Accept", c.name)
+		}
+		reader.read[r.URL.String()] = page
+		reader.followLinks(r.URL, page)
+	}
+}
+
 // manualReader follows links. read has the content of each address that it has requested.
 type manualReader struct {
 	t      *testing.T
@@ -118,16 +159,21 @@ func (r manualReader) follow(link string) {
 	address, heading, _ := strings.Cut(link, "#")
 	if _, known := r.read[address]; !known {
 		base := r.load(address)
-		for _, m := range linkOrPicture.FindAllStringSubmatch(r.read[address], -1) {
-			if to, err := url.Parse(m[1]); err != nil || m[1] == "" {
-				r.t.Errorf("%s has the link %q", address, m[1])
-			} else if !to.IsAbs() {
-				r.follow(base.ResolveReference(to).String())
-			}
-		}
+		r.followLinks(base, r.read[address])
 	}
 	if heading != "" && !strings.Contains(r.read[address], ` id="`+heading+`"`) {
 		r.t.Errorf("%s: no such heading", link)
+	}
+}
+
+// followLinks follows the relative links of the page at base.
+func (r manualReader) followLinks(base *url.URL, page string) {
+	for _, m := range linkOrPicture.FindAllStringSubmatch(page, -1) {
+		if to, err := url.Parse(m[1]); err != nil || m[1] == "" {
+			r.t.Errorf("%s has the link %q", base, m[1])
+		} else if !to.IsAbs() {
+			r.follow(base.ResolveReference(to).String())
+		}
 	}
 }
 

@@ -2,7 +2,7 @@
 // The manual that a node serves: its search, its lists of pages and sections, its code and its diagrams.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { accessible, darkAndNarrow, open, stop } from "./stage.js";
+import { accessible, darkAndNarrow, open, stop, until } from "./stage.js";
 
 after(stop);
 
@@ -125,5 +125,49 @@ test("the manual fits a dark phone, with its tables, its code and its hits", asy
   await page.getByRole("button", { name: "Search" }).click();
   await page.waitForURL(/docs\/search\?q=/);
   await accessible(page);
+  assert.deepEqual(errors, []);
+});
+
+test("an unknown address leads through the search to a guide", async () => {
+  const { page, url } = await open("/docs/README.md", { prepare: darkAndNarrow });
+  const response = await page.goto(`${url}/docs/old/guides/<b>kubernetes.html`);
+  assert.equal(response?.status(), 404);
+  assert.equal(await page.locator("h1").innerText(), "Page not found");
+  assert.equal(await page.getByRole("searchbox").inputValue(), "b kubernetes");
+  await accessible(page);
+  await page.getByRole("searchbox").fill("kubernetes");
+  await page.keyboard.press("Enter");
+  await page.waitForURL("**/docs/search?q=kubernetes");
+  await page.locator(".hits a").first().click();
+  await page.waitForURL("**/docs/howto/kubernetes.md#*");
+});
+
+test("a wide table has a shadow on each side that hides a part, and scrolls with the keyboard", async () => {
+  const { page, errors } = await open("/docs/reference/performance.md", { prepare: darkAndNarrow });
+  const table = page.locator(".table").first();
+  /** Returns the sides at which the pixels change if the table loses its background. */
+  const shadows = async () => {
+    await table.scrollIntoViewIfNeeded();
+    const box = await table.boundingBox();
+    assert.ok(box);
+    const sides = [];
+    for (const [side, x] of Object.entries({ left: box.x + 2, right: box.x + box.width - 6 })) {
+      const clip = { x, y: box.y + box.height / 2, width: 4, height: 4 };
+      const plain = await page.screenshot({ clip, style: ".table { background: none !important }" });
+      if (!plain.equals(await page.screenshot({ clip }))) sides.push(side);
+    }
+    return sides;
+  };
+  for (const colorScheme of /** @type {const} */ (["dark", "light"])) {
+    await page.emulateMedia({ colorScheme });
+    await table.evaluate((element) => element.scrollTo(0, 0));
+    assert.deepEqual(await shadows(), ["right"]);
+    await table.evaluate((element) => element.scrollTo(element.scrollWidth, 0));
+    assert.deepEqual(await shadows(), ["left"]);
+  }
+  await table.press("ArrowLeft");
+  await until("a shadow on both sides", async () => (await shadows()).length === 2);
+  await page.setViewportSize({ width: 1280, height: 800 });
+  assert.deepEqual(await shadows(), []);
   assert.deepEqual(errors, []);
 });

@@ -16,8 +16,12 @@ type entry struct {
 	passages      []string
 }
 
-var allEntries = sync.OnceValues(func() (entries []*entry, err error) {
+var allEntries = sync.OnceValues(func() ([]*entry, error) {
 	pages, err := allPages()
+	return entriesOf(pages), err
+})
+
+func entriesOf(pages []page) (entries []*entry) {
 	for _, p := range pages {
 		for _, s := range p.sections {
 			e := &entry{page: p, section: s, heading: normalize(s.heading)}
@@ -28,8 +32,8 @@ var allEntries = sync.OnceValues(func() (entries []*entry, err error) {
 			entries = append(entries, e)
 		}
 	}
-	return entries, err
-})
+	return entries
+}
 
 // hit is a section that has words of a query.
 type hit struct {
@@ -40,6 +44,10 @@ type hit struct {
 
 // weights put a guide before the reference, and both before the pages for contributors.
 var weights = map[string]float64{guides: 1, reference: 0.9, forContributors: 0.4}
+
+// guideTitleFit is the fit of a guide's title that has all words of the query. It is above each result of [query.fit], so the guide
+// comes before code and other headings that have the very phrase.
+const guideTitleFit = 4
 
 // find returns the hits of a query, the best first.
 func find(q query, entries []*entry) (hits []hit) {
@@ -71,6 +79,9 @@ func (e *entry) match(q query) (h hit, ok bool) {
 		}
 	}
 	heading := q.fit(e.heading)
+	if e.section.level == 1 && e.page.part() == guides && q.allIn(e.heading) {
+		heading = guideTitleFit
+	}
 	// The score has the heading, the better of heading and best passage, and twice the density. The part of the manual scales it.
 	h.entry, h.score = e, (heading+max(heading, best)+2*density)*weights[e.page.part()]
 	return h, true

@@ -83,6 +83,11 @@ func stem(word string) string {
 	return word
 }
 
+// allIn reports whether a normalized text has all terms of the query.
+func (q query) allIn(normalized string) bool {
+	return !slices.ContainsFunc(q.terms, func(t term) bool { return !strings.Contains(normalized, t.stem) })
+}
+
 // fit says how well a normalized text fits the query: up to 1 for its words, 2 if it has the phrase, and 3 if it is the phrase.
 func (q query) fit(normalized string) (fit float64) {
 	switch {

@@ -73,6 +73,26 @@ func TestQuestions(t *testing.T) {
 	}
 }
 
+// A guide whose title has the words comes before code and headings that have the very phrase.
+func TestGuideTitleComesFirst(t *testing.T) {
+	t.Parallel()
+	var pages []page
+	for _, source := range [][2]string{
+		{"docs/howto/code.md", "# Shell\n\n```\nrunlog schedule job\n```\n"},
+		{"docs/howto/heading.md", "# Hosts\n\n## Schedule job\n\nSchedule a job.\n"},
+		{"docs/reference/call.md", "# `schedule(job)`\n\n```\nschedule(job)\n```\n"},
+		{"docs/howto/part.md", "# Cancel a job\n\nThat is all.\n"},
+		{"docs/howto/guide.md", "# Run jobs on a schedule\n\nBegin here.\n"},
+	} {
+		p, _ := parse(source[0], []byte(source[1]))
+		pages = append(pages, p)
+	}
+	want := []string{"howto/guide.md#run-jobs-on-a-schedule", "howto/heading.md#schedule-job", "reference/call.md#schedulejob"}
+	if got := firstHits("schedule job", entriesOf(pages)); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // firstHits returns the addresses of the first three hits.
 func firstHits(text string, entries []*entry) (addresses []string) {
 	hits := find(newQuery(text, entries), entries)
