@@ -2265,8 +2265,10 @@ paths:
             text/html:
               schema: {type: string}
         "404":
-          description: There is no such page.
+          description: There is no such page. If Accept begins with text/html, the response is a page with the search.
           content:
+            text/html:
+              schema: {type: string}
             text/plain:
               schema: {type: string}
         default: {$ref: "#/components/responses/Problem"}
@@ -3156,7 +3158,7 @@ components:
       properties: {type: {type: string, minLength: 1}}
     Events: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/Event"}}
     # The name of a oneOf must sort after the names of its objects. Otherwise the default Java client of openapi-generator
-    # drops their additional properties: see docs/internals/workarounds.md.
+    # drops their additional properties: see test/openapi/clients.test.js.
     EventBatch:
       description: The events of one append.
       oneOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/Events"}]
