@@ -52,7 +52,7 @@ func TestManualLinks(t *testing.T) {
 	for name, want := range map[string]string{
 		"js/README.md":     "<title>@runlog/client",
 		"js/index.d.ts":    "export ",
-		"python/README.md": `<h2 id="openai-agents-sdk">`,
+		"python/README.md": `<h2 id="typed-agents">`,
 		"web-page.png":     "\x89PNG",
 		"howto/monitor.md": "dashboard grafana.json (packaging/monitoring/grafana.json in the repository).",
 	} {

@@ -59,6 +59,27 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// The manual stays short enough to read. Rare cases belong in the types and docstrings.
+func TestLength(t *testing.T) {
+	t.Parallel()
+	const maxWords, maxWordsOfAFramework = 70_000, 1_500
+	generated := []string{"reference/routes.md", "reference/flags.md", "reference/metrics.md", "reference/errors.md"}
+	words := 0
+	for path, text := range pages(t) {
+		if !strings.HasPrefix(path, "../") && !slices.Contains(generated, path) {
+			words += len(strings.Fields(text))
+		}
+	}
+	if words > maxWords {
+		t.Errorf("the written manual has %d words, want at most %d", words, maxWords)
+	}
+	for _, framework := range strings.Fields("ai-sdk tanstack-ai copilotkit langgraph pydantic-ai adk openai-agents") {
+		if words := len(strings.Fields(page(t, "howto/"+framework+".md"))); words > maxWordsOfAFramework {
+			t.Errorf("howto/%s.md has %d words, want at most %d", framework, words, maxWordsOfAFramework)
+		}
+	}
+}
+
 // commitHash finds a short or a whole hash. A part of an id, as in chat-4d6d7adb, is none.
 var commitHash = regexp.MustCompile(`[^\w-]([0-9a-f]{7,12}|[0-9a-f]{40})\b`)
 

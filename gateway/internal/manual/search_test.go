@@ -17,7 +17,7 @@ func TestFind(t *testing.T) {
 	for text, want := range map[string]string{
 		"Sub-path":                 "reference/operations.md#base-path-or-sub-path",
 		"delete a run":             "howto/delete.md#delete-a-run",
-		"extra data":               "howto/your-app.md#2-let-the-route-create-a-run",
+		"extra data":               "howto/ai-sdk.md#2-let-the-route-create-a-run",
 		"troubleshooting":          "howto/repair.md#repair-a-cluster",
 		"How do I replace my pod?": "howto/kubernetes.md#replace-a-pod",
 		"replacing pods":           "howto/kubernetes.md#replace-a-pod",
@@ -28,7 +28,7 @@ func TestFind(t *testing.T) {
 		"authentication":           "reference/access.md#access-control",
 		"upgrade without downtime": "howto/cluster.md#rolling-upgrade",
 		"count tokens and dollars": "howto/inspect.md#count-tools-and-tokens",
-		"OpenAI Agents SDK":        "python/README.md#openai-agents-sdk",
+		"OpenAI Agents SDK":        "howto/openai-agents.md#openai-agents-sdk",
 
 		"high memory usage":                 "reference/limits.md#high-memory-usage",
 		"disk space not freed after delete": "reference/retention.md#when-disk-space-is-freed",
