@@ -95,4 +95,7 @@ async def test_the_program_of_the_readme(stage: Stage, installed: dict[str, Path
     first.kill()
     second = start(stage, installed["node"], program, *stage.cluster.urls)
     assert (await asyncio.to_thread(second.communicate))[0] == "completed 10\n"
+    after_the_end = start(stage, installed["node"], program, *stage.cluster.urls)
+    assert (await asyncio.to_thread(after_the_end.communicate))[0] == "completed 10\n"
+    assert after_the_end.returncode == 0
     assert await stage.contents() == ["0 1 2 3 4 "] * 2
