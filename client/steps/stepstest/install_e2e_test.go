@@ -14,9 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// installScript commits the source as it is now to a repository, and lets a new module get it as the manual says. git maps the
-// public URL to that repository. The other modules come from the cache of this machine. It
-// also runs the test of the guide, a program with a node, and the quickstart of the installed binary.
+// installScript commits the source as it is now to a repository, and lets a new module get it with the commands of
+// docs/howto/steps.md. The other modules come from the cache of this machine. It also runs the test of the guide, a program
+// with a node, and the quickstart of the installed binary.
 const installScript = `
 cache=$(go env GOMODCACHE)
 (cd "$SOURCE" && go mod download)
@@ -25,14 +25,17 @@ mkdir repository program
 git -C repository init -q
 git -C repository add .
 git -C repository -c user.name=test -c user.email=test@example.com commit -q -m test
-export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$PWD/repository.insteadOf" GIT_CONFIG_VALUE_0=https://github.com/runlog/runlog
-export GIT_ALLOW_PROTOCOL=file GOPRIVATE=github.com/runlog GOSUMDB=off GOPROXY="file://$cache/cache/download"
+URL=file://$PWD/repository
+export GIT_ALLOW_PROTOCOL=file GOSUMDB=off GOPROXY="file://$cache/cache/download"
 export PATH="$(go env GOROOT)/bin:$PATH" GOTOOLCHAIN=local GOMODCACHE="$PWD/modules" GOFLAGS="$GOFLAGS -modcacherw -trimpath -buildvcs=false -mod=mod"
 cd program
 go mod init example.com/program
 go mod edit -go=1.27.0
 cp ../repository/examples/steps/main.go .
-go get github.com/runlog/runlog/client
+sed -n '/^export GOPRIVATE/,/^go get /p' ../repository/docs/howto/steps.md >../get.sh
+grep '^go get ' ../get.sh
+. ../get.sh
+go get "github.com/runlog/runlog/client/steps@$(git -C ../repository rev-parse HEAD)"
 go build -o program .
 sed -n '/^\/\/ bakery_test.go/,/^}/p' ../repository/docs/howto/test.md >bakery_test.go
 go test -vet=off -v . | grep -e '--- PASS'
