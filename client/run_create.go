@@ -20,6 +20,8 @@ import (
 // NewRun describes a run to create. With the zero value the cluster chooses the id, the run gets its own
 // thread, and RUN_STARTED is at offset 0. Such a run never ends by itself.
 type NewRun struct {
+	// An empty RunID means a new id, and an empty ThreadID a new thread. ParentRunID is the run that this one follows on its
+	// branch. Empty means the previous run of the thread.
 	RunID       event.RunID    `json:"runId,omitempty"`
 	ThreadID    event.ThreadID `json:"threadId,omitempty"`
 	ParentRunID event.RunID    `json:"parentRunId,omitempty"`

@@ -35,7 +35,8 @@ type SchedulePlan struct {
 	// Zone is a name such as Europe/Berlin. The default is UTC.
 	Zone string `json:"zone,omitempty"`
 
-	// The fields below are those of each run. Input and Metadata are JSON objects.
+	// The fields below are those of each run. Input and Metadata are JSON objects. Agent, Limit, Priority and TimeoutMs mean
+	// the same as for a run that a client creates.
 	Input     json.RawMessage `json:"input,omitempty"`
 	Agent     AgentName       `json:"agent,omitempty"`
 	Limit     Limit           `json:"limit,omitzero"`

@@ -98,7 +98,8 @@ export type ChatInput = {
 
 /**
  * The decision on an interrupt. With `"runlog.askedBy"` in `metadata`, it counts only for the interrupt of the run with
- * that id.
+ * that id. With `"runlog.seenDecisions"`, it counts only if the interrupt has that number of `earlierDecisions`. With
+ * `"runlog.forwarded": true`, its `editedArgs` count as those of a browser.
  */
 export type Answer = {
   interruptId: string;
@@ -204,7 +205,7 @@ export interface Options {
   takeoverMs?: number;
   /**
    * The default of `keepWaiting` in `ask`. A run that `record` creates has only `takeoverMs`, because no `serve` takes
-   * it.
+   * it. Default: false.
    */
   keepWaiting?: boolean;
   /** A run fails after more takeovers than this in a row without progress. Releases do not count. Default: 5. */
@@ -214,20 +215,20 @@ export interface Options {
    * program has replaced that, or has given it a dispatcher or a proxy.
    */
   fetch?: typeof fetch;
-  /** Headers of each request. A function is called for each request. */
+  /** Headers of each request. A function is called for each request. Default: none. */
   headers?: Record<string, string> | (() => Record<string, string> | Promise<Record<string, string>>);
   /**
    * A key or a ticket of a cluster with access control. A function is called for a new one when the cluster no longer
-   * accepts the last one.
+   * accepts the last one. Default: none.
    */
   access?: string | (() => string | Promise<string>);
   /**
    * With the tenant `acme`, the run `r1` of your program is `acme:r1` in the cluster, and so are threads, locks and
    * what the stores of TanStack AI keep. A key for the prefix `acme:` then covers every id that your program, a library
-   * or a frontend chooses. Ids that begin with `acme:` already stay as they are.
+   * or a frontend chooses. Ids that begin with `acme:` already stay as they are. Default: none.
    */
   tenant?: string;
-  /** Called with each error that the client repeats the request for. */
+  /** Called with each error that the client repeats the request for. Default: none. */
   onRetry?: (error: RunlogError) => void;
   /**
    * With `false`, this client does not wrap `process.emit`. An unhandled error of an agent then ends the process. It
@@ -241,23 +242,30 @@ export interface RecordOptions {
   runId?: string;
   /** The conversation. By default, a new run has a conversation of its own. */
   threadId?: string;
-  /** Goes into RUN_STARTED. `{ messages }` is what the user said, and becomes part of the transcript. */
+  /**
+   * Goes into RUN_STARTED. `{ messages }` is what the user said, and becomes part of the transcript. Default: none.
+   * With decisions in it, `record` stores RUN_STARTED before it calls the agent, and drops one that the agent returns.
+   */
   input?: Record<string, any>;
   /**
    * What the source sends if the run has events of an earlier host. `replay`: the run from its beginning. `continue`:
-   * only what comes after `tail`. Without the option, it replays, but the run fails with `tool_not_durable` if the log
-   * has a tool call. An agent that uses steps ignores it.
+   * only what comes after `tail`. By default, it replays, but the run fails with `tool_not_durable` if the log has a
+   * tool call. An agent that uses steps ignores it. An array is always replayed, because it runs no tools.
    */
   onTakeover?: "replay" | "continue";
-  /** Puts what the agent returns into RUN_FINISHED, as JSON. Everybody who may read the run sees it. */
+  /** Puts what the agent returns into RUN_FINISHED, as JSON. Everybody who may read the run sees it. Default: false. */
   result?: boolean;
   /** How long to wait if another host has the run. Default: 0. */
   waitMs?: number;
-  /** `reject`: fail with `thread_busy` if another run of the thread is open. */
+  /** `reject`: fail with `thread_busy` if another run of the thread is open. The default is as in `ask`. */
   onBusy?: "allow" | "reject";
+  /** The run that this one follows. The default is the previous run of the thread. */
   parentRunId?: string;
+  /** Labels for filters, and for `run.metadata`. Default: none. */
   metadata?: Record<string, any>;
+  /** The lease of this run. The default is that of the client. */
   leaseMs?: number;
+  /** The window of this run. The default is that of the client. */
   takeoverMs?: number;
   /** Gives the run up, so that another host can continue it. To end a run, use `cancel`. */
   signal?: AbortSignal;
@@ -270,13 +278,13 @@ export interface StepOptions {
    * Calls the function again after an error, with the same `key`. `attempts` counts the first call, too. The first
    * delay is `delayMs` (default: 1000). It doubles up to one hour, plus up to 25 % at random. An error's `retryAfterMs`
    * replaces it. With `when`, only the errors for which it is true lead to another attempt. It gets what the function
-   * has thrown.
+   * has thrown. By default, a step has one attempt.
    */
   retry?: { attempts: number; delayMs?: number; when?: (error: any) => boolean };
   /**
    * Limits each attempt, to at most 400 days. Then `step.signal` aborts, and the attempt fails at once with the code
    * `step_timeout`. Its later text and result are dropped. With `repeat: false`, the step ends as interrupted and gets
-   * no further attempt.
+   * no further attempt. Default: none.
    */
   timeoutMs?: number;
 }
@@ -307,11 +315,11 @@ export type LoopOptions = {
 export interface CallOptions<Name = string> {
   /** Only a `serve` with this `agent` gets the child. By default, the child has no name. */
   agent?: Name;
-  /** Of the child. */
+  /** Of the child. Default: none. */
   metadata?: Record<string, any>;
-  /** As in `ask`. */
+  /** As in `ask`. Default: none. */
   limit?: AskOptions["limit"];
-  /** The child times out this long after the call, and the call fails with the code `step_timeout`. */
+  /** The child times out this long after the call, and the call fails with the code `step_timeout`. Default: none. */
   timeoutMs?: number;
 }
 
@@ -379,7 +387,8 @@ export interface StepRunner {
   inbox(name: string, options?: { waitMs?: number; signal?: AbortSignal }): Promise<Array<Record<string, any>>>;
   /**
    * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent
-   * returns, as JSON. Rejects with `StepFailed` if the child does not complete.
+   * returns, as JSON. Rejects with `StepFailed` if the child does not complete. The child's input and result must be
+   * plain JSON. If the child returns the result of an adapter's `invoke`, the caller gets its final text or output.
    */
   call<Input extends object, Result>(
     name: string,
@@ -419,7 +428,8 @@ export interface Step extends StepRunner {
   emit<E extends AgentEvent[]>(...events: E): void;
   /**
    * Stores a CUSTOM event at once. It stays if the step fails or is cut off. An event that the cluster rejects is
-   * dropped.
+   * dropped. Readers get all progress again after a reload. So send only what is new: if each event has the whole text
+   * so far, a document of 16 kB can make 33 MB.
    */
   progress(name: string, value?: unknown): void;
   /**
@@ -443,8 +453,12 @@ export interface UsageSoFar {
   gaps: UsageGap[];
 }
 
-/** The usage of one model call. Without `inputTokens` or `outputTokens`, the sums of its run are incomplete. */
+/**
+ * The usage of one model call. Without `inputTokens` or `outputTokens`, the sums of its run are incomplete. An invalid
+ * report is an error, and has the same effect. By default, the parts are 0, and the other fields are absent.
+ */
 export interface Usage {
+  /** With `model`, it groups the statistics and finds the price. */
   provider?: string;
   /** The model that has replied. */
   model?: string;
@@ -458,28 +472,39 @@ export interface Usage {
   inputTokens?: number;
   /** The whole reply, with its reasoning. */
   outputTokens?: number;
+  /** The provider's own sum. */
   totalTokens?: number;
+  /** A part of `outputTokens`. */
   reasoningTokens?: number;
+  /** The part of `inputTokens` that was read from the cache. */
   cachedInputTokens?: number;
+  /** The part of `inputTokens` that was written to the cache. */
   cacheWriteInputTokens?: number;
   /** The part of `cacheWriteInputTokens` that lives for an hour. */
   cacheWrite1hInputTokens?: number;
+  /** A part of `inputTokens`. */
   audioInputTokens?: number;
+  /** A part of `outputTokens`. */
   audioOutputTokens?: number;
+  /** A part of `outputTokens`. */
   imageOutputTokens?: number;
   /** The searches that the provider bills. */
   webSearches?: number;
+  /** The provider's fetches, which are free. */
   webFetches?: number;
 }
 
-/** Selects the runs of a list, a search or statistics. */
+/** Selects the runs of a list, a search or statistics. By default, it selects all runs. */
 export interface RunFilter<Name = string> {
   /** The beginning of the run id. */
   prefix?: string;
   /** The beginning of the id of the run's thread. */
   threadPrefix?: string;
+  /** Only the runs of this thread. */
   threadId?: string;
+  /** Only runs with this status. */
   status?: RunStatus;
+  /** Only runs that were created with this `agent`. */
   agent?: Name;
   /** Only runs whose metadata has all these fields at its top level. A value has at most 256 bytes. */
   metadata?: Record<string, string | number | boolean>;
@@ -492,9 +517,9 @@ export interface RunFilter<Name = string> {
 }
 
 export interface RunListOptions<Name = string> extends Omit<RunFilter<Name>, "tool"> {
-  /** Only runs whose last event came at least so long after their creation. */
+  /** Only runs whose last event came at least so long after their creation. Default: none. */
   minDurationMs?: number;
-  /** Adds a `summary` to each row. */
+  /** Adds a `summary` to each row. It has a title, tool calls and tokens. Default: false. */
   summary?: boolean;
   signal?: AbortSignal;
 }
@@ -504,7 +529,7 @@ export type ThreadListOptions<Name = string> = Omit<
   RunListOptions<Name>,
   "threadPrefix" | "threadId" | "status" | "minDurationMs"
 > & {
-  /** `false` leaves out the threads of child runs, such as sub-agents and deferred work. */
+  /** `false` leaves out the threads of child runs, such as sub-agents and deferred work. Default: true. */
   children?: boolean;
 };
 
@@ -581,17 +606,19 @@ export interface ListedInterrupt extends Interrupt {
 export type CallOutcome = "succeeded" | "failed" | "waiting" | "denied" | "interrupted" | "open";
 
 export interface InterruptOptions {
-  /** Default: `input_required`. */
+  /** A label for your frontend. Default: `input_required`. */
   reason?: string;
+  /** The text for the person. Default: none. */
   message?: string;
+  /** The tool call to approve. Default: none. */
   toolCallId?: string;
-  /** After this time, the interrupt can only be cancelled. */
+  /** After this time, the interrupt can only be cancelled. By default, it never expires. */
   expiresAt?: Date | string;
-  /** Only a credential with `write` on the thread can decide on it. */
+  /** Only a credential with `write` on the thread can decide on it. By default, `create` is enough. */
   needs?: "write";
   /**
    * The cluster rejects a resolved decision with 422, unless `payload.approved` is a boolean. The interrupt then stays
-   * open.
+   * open. By default, any payload is accepted.
    */
   expects?: "approval";
 }
@@ -618,12 +645,16 @@ export interface Edit extends Omit<Change, "change" | "status"> {
 }
 
 export interface ChangesOptions extends Pick<RunFilter, "prefix" | "threadPrefix"> {
+  /** The offset at which to begin, or `tail` for the next change. The default is the oldest change. */
   from?: number | "tail";
   signal?: AbortSignal;
 }
 
 export interface SyncOptions extends Omit<ChangesOptions, "from"> {
-  /** The last `next` that you have saved, with the same cluster, prefixes and grants. It can need more than 32 bits. */
+  /**
+   * The last `next` that you have saved, with the same cluster, prefixes and grants. It can need more than 32 bits. By
+   * default, `sync` begins with a list.
+   */
   from?: number | bigint | string | null;
 }
 
@@ -643,7 +674,7 @@ export type SyncItem =
 export interface SearchOptions<Name = string> extends RunFilter<Name> {
   /** The highest number of hits, at most 1,000. The default is 20. */
   limit?: number;
-  /** The `cursor` of the previous page. */
+  /** The `cursor` of the previous page. By default, you get the first page. */
   cursor?: string;
   signal?: AbortSignal;
 }
@@ -675,11 +706,11 @@ export interface StatsOptions<Name = string> extends RunFilter<Name> {
    * With false, only a run's own values count.
    */
   inheritMetadata?: boolean;
-  /** Adds `intervals`. */
+  /** Adds `intervals`. Default: none. */
   interval?: "hour" | "day";
   /** That of the intervals, such as "Europe/Berlin". The default is UTC. */
   timeZone?: string;
-  /** Adds `groups`. Only failed and lost runs have a cause. */
+  /** Adds `groups`. Only failed and lost runs have a cause. Default: none. */
   by?: "tenant" | "agent" | "cause" | `metadata.${string}`;
   signal?: AbortSignal;
 }
@@ -875,7 +906,8 @@ export interface RecordContext extends StepRunner {
   history(): Promise<History>;
   /**
    * Returns a list that the earlier runs of this branch have saved, such as a framework's own history. Readers never
-   * see it. It throws `run_deleted` if the list needs a run that is gone, unless `partial` accepts the rest.
+   * see it. It throws `run_deleted` if the list needs a run that is gone, unless `partial` accepts the rest. The
+   * default of `partial` is false.
    */
   recall<Item = any>(name: string, options?: { partial?: boolean }): Promise<PrivateList<Item>>;
 }
@@ -890,7 +922,7 @@ export interface PrivateList<Item = any> {
    * Replaces the list for later runs. The items are JSON, and only the new ones are stored. It does not wait.
    *
    * Inside a step, the save is stored with the step's result, or never. Otherwise it goes with the run's next append.
-   * That holds after a failure, too, and for 2 s after a Stop.
+   * That holds after a failure, too, and for 2 s after a Stop. A list can have 1,048,576 items and 256 MiB.
    */
   save(items: readonly Item[]): void;
 }
@@ -906,11 +938,13 @@ export type Priority = "high" | "normal" | "low";
 export interface AskOptions<Name = string> {
   /**
    * Requests with the same key make one run. So a frontend can repeat a request whose response was lost. With another
-   * input or agent, `ask` fails with `key_conflict`.
+   * input or agent, `ask` fails with `key_conflict`. It must not be empty. The default is `runId`, or else a random
+   * key.
    */
   key?: string;
   /** The default is a new id. Without a `key`, the id also serves as one. */
   runId?: string;
+  /** The conversation. The default is a new thread. */
   threadId?: string;
   /**
    * What happens if another run of the thread is open. `allow`: both go on. `reject`: fail with `thread_busy`.
@@ -921,21 +955,31 @@ export interface AskOptions<Name = string> {
    * Otherwise it is `allow`.
    */
   onBusy?: "allow" | "reject" | "enqueue" | "interrupt";
-  /** Only a `serve` with this `agent` gets the run. */
+  /** Only a `serve` with this `agent` gets the run. By default, the run has no name. */
   agent?: Name;
-  /** The run waits until this time, at most 400 days. A number is in milliseconds since 1970. */
+  /**
+   * The run waits until this time, at most 400 days. A number is in milliseconds since 1970. Meanwhile, it blocks its
+   * thread's queue only if it was enqueued. The default is now.
+   */
   startAt?: Date | number;
-  /** The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. */
+  /**
+   * The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. A run whose
+   * host has died keeps its slot. Default: none.
+   */
   limit?: { key: string; max: number };
-  /** The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. */
+  /**
+   * The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days.
+   * Default: none.
+   */
   timeoutMs?: number;
   /**
    * How long the run is kept after its end. `Infinity` or -1 is for ever. By default, the retention of the cluster
    * applies.
    */
   retainMs?: number;
+  /** The run that this one follows on its branch. The default is the previous run of the thread. */
   parentRunId?: string;
-  /** The run follows no other run of its thread. */
+  /** The run follows no other run of its thread. Default: false. */
   newBranch?: boolean;
   /**
    * With `newBranch`: whether the run is a job of its own, or an edit of the chat's first message. An edit replaces the
@@ -943,12 +987,16 @@ export interface AskOptions<Name = string> {
    * the input has a `resume`.
    */
   independent?: boolean;
+  /** Labels for filters, and for `run.metadata`. Default: none. */
   metadata?: Record<string, any>;
-  /** How long the run may be ready while no host for it is alive, before the cluster ends it. */
+  /**
+   * How long the run may be ready while no host for it is alive, before the cluster ends it. The default is that of the
+   * client.
+   */
   takeoverMs?: number;
   /**
    * The run never ends as `lost`, however long no host is alive. Use it for jobs. It overrides `takeoverMs`. Children,
-   * resuming runs and retries inherit it.
+   * resuming runs and retries inherit it. The default is that of the client.
    */
   keepWaiting?: boolean;
   /** Children, resuming runs and retries inherit it. It needs the same permission as `limit`. Default: `normal`. */
@@ -976,7 +1024,7 @@ export interface ScheduleOptions<Name = string> extends Pick<
   cron: string;
   /** A name such as `Europe/Berlin`. Default: `UTC`. */
   zone?: string;
-  /** Without this option, a pause stays as it is. */
+  /** Pauses or resumes the schedule. By default, a pause stays as it is. */
   paused?: boolean;
 }
 
@@ -1033,16 +1081,16 @@ export interface ServeOptions<Name = string> {
   concurrency?: number;
   /** Ends `serve` when it has had no run for this time, and the cluster has none for it. By default, it goes on. */
   idleMs?: number;
-  /** As in `record`. */
+  /** As in `record`, with the same default. */
   onTakeover?: "replay" | "continue";
   /**
    * As in `record`. The client that has called `ask` gets the value from `log.result`. For a declared agent, the
    * default is `true`.
    */
   result?: boolean;
-  /** Keeps a long conversation within the context of the model. */
+  /** Keeps a long conversation within the context of the model. Default: none. */
   summarize?: Summarize;
-  /** Called with the outcome of each run that this process has executed. */
+  /** Called with the outcome of each run that this process has executed. By default, errors are logged. */
   onEnd?: (run: Outcome & { runId: string; threadId: string }) => void;
   /** Ends `serve`, and gives its runs up. */
   signal?: AbortSignal;
@@ -1060,6 +1108,10 @@ export interface Summarize {
   /**
    * Returns the summary of messages, which include the previous summary. It runs as a step, whose model calls stay out
    * of the conversation. If it throws or returns no text, the run fails.
+   *
+   * It gets about `aboveChars` at most, without reasoning and untrusted instructions. A text file arrives as its text,
+   * and any other file as a note. In a turn that is too long, texts lose their middle. A run writes no summary if it
+   * resumes an interrupt, follows a tool result from the browser, or has already begun a step.
    */
   write: (messages: History["messages"], step: Step) => string | PromiseLike<string>;
 }
@@ -1082,11 +1134,11 @@ export type WakeHandler = (request: Request) => Promise<Response>;
 export interface CheckOptions<Name = string> {
   /** Only runs that were created with this `agent`. By default, only runs without a name. */
   agent?: Name;
-  /** Only runs whose id, or the id of whose thread, begins with this text. */
+  /** Only runs whose id, or the id of whose thread, begins with this text. The default is all runs. */
   prefix?: string;
-  /** Only this many runs, the oldest first. */
+  /** Only this many runs, the oldest first. The default is all runs. */
   max?: number;
-  /** As for `serve`. `write` is not called. */
+  /** As for `serve`. `write` is not called. Default: none. */
   summarize?: Summarize;
   signal?: AbortSignal;
 }
@@ -1311,7 +1363,7 @@ export declare class Runlog {
    * Nothing is undone.
    *
    * `keptFailures` has the failed steps that may have lost a race, or may have been handled. Only `retryKept` runs them
-   * again.
+   * again. By default, `force` and `retryKept` are false, and there is no `from`.
    */
   retry<T = any>(
     runId: RunId<T>,
@@ -1372,19 +1424,23 @@ export declare class Runlog {
   /**
    * Waits for the end of a run, and returns what its agent has returned. Rejects with `result_dropped` if the agent has
    * returned a value to a host without `result: true`, and with `not_completed` if the run has another status than
-   * `completed`. The `problem` then has the `run`. With `agent`, it rejects the run of another agent.
+   * `completed`. The `problem` then has the `run`. With `agent`, it rejects the run of another agent. By default, it
+   * takes any run.
    */
   result<Result>(runId: string, options: { agent: Agent<any, Result>; signal?: AbortSignal }): Promise<Stored<Result>>;
   /** The same for an id from `ask`, which has the type of the result if the agent is declared. */
   result<T = any>(runId: RunId<T>, options?: { agent?: string; signal?: AbortSignal }): Promise<T>;
-  /** Yields each event after the offset `after` once and in order, through any node. Ends with the run. */
+  /**
+   * Yields each event after the offset `after` once and in order, through any node. Ends with the run. By default, it
+   * begins with the first event, and `live` is true. With `live: false`, it yields all existing events, or throws.
+   */
   tail<E extends AgentEvent = AgentEvent & Record<string, any>>(
     runId: string,
     options?: { after?: number; live?: boolean; signal?: AbortSignal },
   ): AsyncGenerator<{ offset: number; event: E }, void, void>;
   /**
-   * Yields the events of a conversation after a cursor, one run after the other, through any node. It does not end by
-   * itself. `thread` returns a cursor. Without one, you get all events.
+   * Yields the events of a conversation after the cursor `after`, one run after the other, through any node. It does
+   * not end by itself. `thread` returns a cursor. By default, you get all events.
    */
   follow<E extends AgentEvent = AgentEvent & Record<string, any>>(
     threadId: string,
@@ -1411,7 +1467,10 @@ export declare class Runlog {
   ): Promise<{ runId: string; threadId: string }>;
   /** The run, or null if there is none with this id. */
   run(runId: string, options?: { signal?: AbortSignal }): Promise<RunDetails | null>;
-  /** The messages of a run. With the scope `branch` or `thread`, those of earlier runs come first. */
+  /**
+   * The messages of a run. With the `scope` `branch` or `thread`, those of earlier runs come first. The default is
+   * `run`.
+   */
   transcript(
     runId: string,
     options?: { scope?: "run" | "branch" | "thread"; signal?: AbortSignal },
@@ -1421,7 +1480,7 @@ export declare class Runlog {
   /**
    * The branch of the newest run of a conversation: without the replies that the user has replaced. With `turns`, only
    * so many of the newest user messages, with their replies. If there are older ones, pass `nextCursor` as `before` to
-   * get them.
+   * get them. By default, you get all turns.
    */
   history(
     threadId: string,
@@ -1443,18 +1502,19 @@ export declare class Runlog {
   runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
   /**
    * Yields the interrupts of all threads whose id begins with `prefix`, the newest first. The default status is
-   * `pending`.
+   * `pending`. The other filters select everything by default. `threadId` selects one thread, `agent` the interrupts of
+   * its runs, and `status` one status.
    */
   interrupts(options?: {
     prefix?: string;
     threadId?: string;
     agent?: string | Agent;
     status?: Interrupt["status"];
-    /** Adds `callOutcome` and `resultRunId`, for which the node reads each listed thread. */
+    /** Adds `callOutcome` and `resultRunId`, for which the node reads each listed thread. Default: false. */
     outcomes?: boolean;
     signal?: AbortSignal;
   }): AsyncGenerator<ListedInterrupt, void, void>;
-  /** With `edits`, it also yields deletions, purges and patches. */
+  /** With `edits`, it also yields deletions, purges and patches. Default: false. */
   changes(options: ChangesOptions & { edits: boolean }): AsyncGenerator<Change | Edit, void, void>;
   /**
    * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that
@@ -1478,19 +1538,20 @@ export declare class Runlog {
   ): Promise<Schedule>;
   /** The same for an agent with a plain name, or with none. */
   schedule(id: string, input: Record<string, any>, options: ScheduleOptions): Promise<Schedule>;
-  /** Yields the schedules in order of their ids. */
+  /** Yields the schedules in order of their ids. `prefix` selects them by their id, and the default is all. */
   schedules(options?: { prefix?: string; signal?: AbortSignal }): AsyncGenerator<Schedule, void, void>;
   /** Removes a schedule, if it exists. Its runs stay. */
   unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
   /**
    * Merges fields into the metadata of a run, also after its end. `null` removes a field. `retainMs` is how long the
-   * run is kept after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention.
+   * run is kept after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention. By
+   * default, `metadata` and `retainMs` stay as they are.
    */
   patchRun(
     runId: string,
     patch: { metadata?: Record<string, any>; retainMs?: number | null; signal?: AbortSignal },
   ): Promise<RunDetails>;
-  /** Merges fields into the metadata of a thread, and returns all of it. `null` removes a field. */
+  /** Merges fields into the `metadata` of a thread, and returns all of it. `null` removes a field. */
   patchThread(
     threadId: string,
     patch: { metadata: Record<string, any> | null; signal?: AbortSignal },
@@ -1498,8 +1559,8 @@ export declare class Runlog {
   /**
    * Deletes all runs of a thread. Rejects if one of them is open, unless `cancel` ends them first. `children` also
    * deletes the threads of all descendants. With both, deferred children are dropped: they do not run. If the thread
-   * has children, `children` must be `true` or `false`, or the call rejects with `has_children`. After an error, call it
-   * again.
+   * has children, `children` must be `true` or `false`, or the call rejects with `has_children`. After an error, call
+   * it again. By default, `cancel` is false, and `children` is not set.
    */
   deleteThread(
     threadId: string,
@@ -1507,6 +1568,7 @@ export declare class Runlog {
   ): Promise<void>;
   /**
    * Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does.
+   * That time is 10000 by default. A `reason` is stored in the log.
    */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**

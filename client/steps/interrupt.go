@@ -13,9 +13,9 @@ import (
 
 // Question is something that the agent asks the user: an interrupt of AG-UI.
 type Question struct {
-	ID         string `json:"id"`     // required
-	Reason     string `json:"reason"` // empty means "input_required"
-	Message    string `json:"message,omitempty"`
+	ID         string `json:"id"`                   // required
+	Reason     string `json:"reason"`               // empty means "input_required"
+	Message    string `json:"message,omitempty"`    // the text for the person
 	ToolCallID string `json:"toolCallId,omitempty"` // the call that needs an approval
 	// ExpiresAt is the time after which the interrupt can only be cancelled. The zero value means never.
 	ExpiresAt time.Time `json:"expiresAt,omitzero"`

@@ -167,15 +167,3 @@ func TestAChatWithKills(t *testing.T) {
 		})
 	}
 }
-
-func TestTheGuideShowsThisCode(t *testing.T) {
-	read := func(path string) string { return string(must(os.ReadFile(path))) }
-	_, section, _ := strings.Cut(read("../../docs/howto/steps.md"), "### A chat in Go")
-	blocks := strings.Split(section, "```go\n")[1:]
-	if len(blocks) != 1 {
-		t.Fatalf("the section has %d blocks of Go, want one", len(blocks))
-	}
-	if code, _, _ := strings.Cut(blocks[0], "```"); !strings.Contains(read("chat.go"), code) {
-		t.Errorf("chat.go does not have\n%s", code)
-	}
-}

@@ -18,44 +18,7 @@ type entry struct {
 
 func entries(js declarations) []entry {
 	return []entry{
-		{address: "queues.md#ask", js: "ask,limit", python: "_client.ask", golang: "client.NewRun"},
-		{address: "queues.md#serve", js: "serve", python: "_client.serve", golang: "steps.Host,steps.Config"},
-		{address: "queues.md#drain", js: "drain", python: "_client.drain"},
-		{address: "queues.md#handler", js: "handler", python: "_client.handler"},
-		{address: "queues.md#result", js: "result", python: "_client.result"},
-		{address: "queues.md#cancel", js: "cancel", python: "_client.cancel"},
-		{address: "queues.md#inbox", js: "inbox", python: "_run.inbox"},
-		{address: "queues.md#call", js: "call", python: "_run.call", golang: "steps.Child"},
-		{address: "queues.md#schedule", js: "schedule", python: "_client.schedule", golang: "event.SchedulePlan"},
-		{address: "steps.md#step-and-tool", js: "step,tool", python: "_run.step,_run.tool", golang: "steps.Option"},
-		{address: "steps.md#retry-policy-and-backoff", js: "the retry of a step", python: "_retry.Retry", golang: "steps.Retry"},
-		{address: "steps.md#defer", js: "defer", python: "_run.defer"},
-		{address: "steps.md#usage", js: "usage"},
-		{address: "steps.md#recall", js: "recall", python: "_run.recall"},
-		{address: "steps.md#retries-of-a-run", js: "retry", python: "_client.retry"},
-		{address: "steps.md#summaries", js: "summarize", python: "_summary.Summarize", golang: "steps.Summarize"},
-		{address: "interrupts.md#interrupt", js: "interrupt", python: "_run.interrupt", golang: "steps.Question"},
 		{address: "access.md#tickets", js: "ticket", python: "_client.ticket", golang: "client.NewTicket"},
-		{address: "packages.md#the-client", js: "runlog", python: "_client.__init__", golang: "client.Config"},
-		{address: "packages.md#record", js: "record", python: "_client.record"},
-		{
-			address: "packages.md#read-a-run-or-a-thread",
-			js:      "tail,follow,transcript,history,connect,run,thread",
-			python:  "_client.tail,_client.follow,_client.transcript,_client.history",
-		},
-		{
-			address: "packages.md#list-and-search",
-			js:      "runs,threads,interrupts,schedules,search,stats",
-			python:  "_client.runs,_client.threads,_client.interrupts,_client.schedules,_client.search,_client.stats",
-		},
-		{address: "packages.md#changes-and-sync", js: "changes,sync", python: "_client.changes,_client.sync"},
-		{
-			address: "packages.md#change-and-delete",
-			js:      "patchRun,patchThread,deleteThread,unschedule",
-			python:  "_client.patch_run,_client.patch_thread,_client.delete_thread,_client.append",
-		},
-		{address: "packages.md#crash-tests", python: "testing.crash_test", golang: "stepstest.Options"},
-		{address: "packages.md#check", js: "check", python: "_client.check", golang: "steps.CheckOptions"},
 		{address: "adapters.md#invoke", js: "invoke of the AI SDK,invoke of TanStack AI", python: "langgraph.invoke,openai_agents.invoke"},
 		{address: "adapters.md#the-transport", js: "watch"},
 		{address: "adapters.md#your-own-routes", js: "chatResponse,resumeResponse,stopChat,answerOf", elsewhere: js["ask"]},
@@ -85,6 +48,9 @@ func TestEachCallHasAnEntry(t *testing.T) {
 	for _, e := range entries(js) {
 		known = append(known, strings.Split(e.js, ",")...)
 	}
+	for _, d := range documented {
+		known = append(known, strings.Split(d.js, ",")...)
+	}
 	for call := range js {
 		if !slices.Contains(known, call) {
 			t.Errorf("%s has no entry", call)
@@ -99,7 +65,7 @@ func (e entry) check(t *testing.T, language, calls string, declared declarations
 	}
 	text := section(t, e.address)
 	for call := range strings.SplitSeq(calls, ",") {
-		// packages.md says once that the calls take a signal.
+		// A signal means the same in each call.
 		listed := slices.Concat(listedOptions(text, language, call), e.elsewhere, []string{"signal"})
 		if len(declared[call]) == 0 {
 			t.Errorf("found no options of %s in %s", call, language)

@@ -12,7 +12,12 @@ from ._step import Attempt, Step
 
 @dataclass(frozen=True)
 class Scope:
-    """The code around which the hook `around` of a client runs: an agent, or the function of a step."""
+    """The code around which the hook `around` of a client runs: an agent, or the function of a step.
+
+    The hook also runs around each job that such code gives to the loop's default executor, unless it is only async. It
+    does not run for a step with a stored result, or in a thread that you start yourself. The `timeout` of a step
+    includes the hook's entry, but not its exit after a result.
+    """
 
     run: Run[Any]
     step: Step | None

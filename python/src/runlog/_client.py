@@ -119,6 +119,9 @@ class Client:
     Threads with their own event loops can share it, but `record`, `serve` and `drain` must all use the same loop.
 
     Requests move to another node after a failure. Reads see all acknowledged writes. Times are in seconds.
+    A call tries other nodes for 30 seconds, but `serve`, `follow` and a live `tail` never give up.
+
+    The client follows `HTTPS_PROXY` and `NO_PROXY`. Through such a proxy, a request costs about four times the CPU.
 
     Upgrade the nodes before this package. Until then, calls raise RunlogError with the code `upgrade_pending`, and
     `serve` waits.
@@ -138,7 +141,16 @@ class Client:
       step, in their task or thread. In a task, it can be async. An exception at its entry fails the attempt or the run.
       One at its exit is only logged.
     - With `global_hooks=False`, the client sets no task factory, and changes neither `Thread` nor `ThreadPoolExecutor`.
-      A thread that calls a step then needs the caller's context, as `asyncio.to_thread` passes it.
+      The hooks stay until the process ends, so give this option to each client that hosts runs.
+
+    Without the global hooks, an agent must do more itself:
+
+    - Start threads with `asyncio.to_thread` or `contextvars.copy_context().run`. In other threads, a step raises
+      RuntimeError, `current_run()` is None, and an unbound `durable_tool` is not durable.
+    - Give parallel steps different names, or a new host can swap their results.
+    - Use `run.race`, because an inbox that has lost an `asyncio.wait` still takes messages.
+    - Do not call `sys.exit` in a task, because that ends the process.
+    - Do not rely on `around` in jobs of the loop's default executor. The end of a run does not wait for these jobs.
 
     After a fork or a pickle, a client starts anew: it has its own connections and no runs. A `holder` then gets a
     random ending.
@@ -219,6 +231,7 @@ class Client:
     ) -> Outcome:
         """Creates a run or takes it over, calls `fn`, and returns when this host is done.
 
+        `run_id` is by default a new id, and `thread_id` a new thread.
         `agent` is the name that `ask` has given to the run `run_id`.
         `result` is that of `serve`. `input`, `metadata`, `parent_run_id` and `on_busy` apply to a new run, as in `ask`.
 
@@ -433,6 +446,7 @@ class Client:
         """Creates a run for `serve` to execute, and returns its id. The same `key` gives the same run.
 
         - A `key` or `run_id` that comes again with another input or agent raises `key_conflict`.
+        - `thread_id` is by default a new thread, and `run_id` a new id. The default of `key` is the `run_id`.
         - `agent` is a name or a TypedAgent. Only a `serve` with this name gets the run.
         - `on_busy` says what happens if the thread has open runs. `reject` raises, `enqueue` waits for their end,
           `interrupt` also cancels them, and `allow` begins beside them. The default is `reject`, unless the credential
@@ -440,11 +454,11 @@ class Client:
         - `start_at` makes the run wait until a datetime, or until a time in seconds since 1970.
         - `limit` makes the run wait while `max` runs with this `key` have a host.
         - `timeout` makes the run fail with the code `run_timeout` this long after its first host has got it.
-        - `retain` is how long the run is kept after its end. `math.inf` is for ever.
+        - `retain` is how long the run is kept after its end. `math.inf` is for ever. The default is the cluster's.
         - `keep_waiting` lets the run wait however long no host is alive, so it never ends as `lost`. Use it for jobs.
           The default is that of the client.
         - `priority` orders the ready runs of one tenant. Children, resumed runs and retries inherit it, and
-          `keep_waiting`.
+          `keep_waiting`. It is `high`, `low`, or by default `normal`.
         - `metadata` is for filters, and the agent can read it.
         - The run follows `parent_run_id`, by default the newest run of its thread. With `new_branch`, it follows none.
         - `independent` says whether a new branch is a job beside the others, or an edit of the chat's first message.
@@ -611,7 +625,10 @@ class Client:
         return self._events(follow_thread(self._nodes, self._tenant.in_cluster(thread_id), after))
 
     def tail(self, run_id: str, *, after: int = -1, live: bool = True) -> AsyncIterator[tuple[int, dict[str, Any]]]:
-        """Yields offset and event, each once, until the run ends. With `live=False`, it does not wait for more."""
+        """Yields offset and event, each once, until the run ends.
+
+        It begins after the offset `after`. With `live=False`, it yields the existing events, and waits for no more.
+        """
         return self._events(read_events(self._nodes, self._tenant.in_cluster(run_id), after + 1, live=live))
 
     async def append(
@@ -649,7 +666,7 @@ class Client:
             return cast(dict[str, Any], await session.appends.send(run_id, numbers, body))
 
     async def transcript(self, run_id: str, *, scope: str = "run") -> dict[str, Any]:
-        """Returns the `messages` of a run. With the scope `branch` or `thread`, those of earlier runs come first."""
+        """Returns the `messages` of a run. With the `scope` `branch` or `thread`, earlier runs come first."""
         path = run_path(self._tenant.in_cluster(run_id), "/transcript")
         return self._received(await self._nodes.read(path, scope=scope))
 
@@ -688,7 +705,7 @@ class Client:
         """Yields threads, the one with the newest activity first. `summary` adds what each is about.
 
         `since` and `until` apply to the last activity, and `agent` to the newest run. All of `metadata` must match.
-        `children=False` leaves out the threads of child runs.
+        `prefix` is the beginning of the thread's id. `children=False` leaves out the threads of child runs.
         """
         query = self._selection(prefix) | {"summary": summary or None}
         filter = RunFilter(metadata, since, until, name_of_agent(agent), children=flag_of(children, "children"))
@@ -729,6 +746,7 @@ class Client:
         """Yields the interrupts of all threads whose id begins with `prefix`, each with its `threadId` and `runId`.
 
         `thread_id` selects those of one thread, and `agent` those that the runs of an agent have raised.
+        `status` is `pending`, `resolved`, `cancelled` or `expired`.
 
         `outcomes` adds what has become of each tool call on the newest branch: `callOutcome`, and the `resultRunId` of
         the run that gave the result. They are absent if they are unknown or may not be read.
@@ -748,7 +766,8 @@ class Client:
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields the changes of runs, for ever: the new ones, or those after the `offset` that `after` names.
 
-        `edits` adds `deleted`, `purged`, `updated` and `threadUpdated`, which have no `status`.
+        `edits` adds `deleted`, `purged`, `updated` and `threadUpdated`, which have no `status`. `prefix` selects runs
+        by the beginning of their id, and `thread_prefix` by that of their thread.
         """
         selection = self._selection(prefix, ..., thread_prefix)
         async for change in follow_changes(self._nodes, selection if prefix or thread_prefix else {}, after):
@@ -767,6 +786,7 @@ class Client:
         - Any other: read the run again, or remove it.
 
         If an item has `next`, save it in one transaction with your rows, and pass it as `offset` after a restart.
+        `prefix` and `thread_prefix` are those of `changes`.
         """
         selection = self._selection(prefix, ..., thread_prefix)
         async for item in sync_runs(self._nodes, selection, None if offset is None else int(offset)):
@@ -779,7 +799,7 @@ class Client:
         metadata: dict[str, Any] | None = None,
         retain: float | timedelta | EllipsisType | None = ...,
     ) -> RunInfo:
-        """Merges fields into the metadata of a run, also after its end, and returns the run. None removes one.
+        """Merges `metadata` into that of a run, also after its end, and returns the run. None removes one.
 
         `retain` is how long the run is kept after its end. `math.inf` is for ever, and None leaves it to the cluster.
         """
@@ -823,7 +843,8 @@ class Client:
         """Returns one page of the messages that contain all words, in the newest runs first: `hits` and `cursor`.
 
         Words in double quotes must stand together. The other arguments select runs, as in `stats`. A page can have a
-        `cursor` although it has no hits. Repeat the call with that cursor until there is none.
+        `cursor` although it has no hits. Repeat the call with that cursor until there is none. `limit` is the most
+        hits of a page, by default 20 and at most 1,000.
         """
         runs = self._selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | query_of(RunFilter(metadata, since, until, name_of_agent(agent)))
@@ -849,7 +870,8 @@ class Client:
         """Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours.
 
         `prefix` is the beginning of the run id, and `thread_prefix` that of its thread. `tool` selects the runs that
-        called it. `since` and `until` apply to the start of a run. All of `metadata` must match.
+        called it. `since` and `until` apply to the start of a run. All of `metadata` must match. `thread_id` selects
+        one thread, and `status` one status.
 
         `metadata` and `agent` also select the children and resumed runs whose work a matching run has begun. With
         `inherit_metadata=False`, only a run's own values count.
@@ -865,7 +887,8 @@ class Client:
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
         """Asks the host of a run to end it. A waiting run ends at once. It does nothing if the run has ended.
 
-        If the host does not end the run `within` that time, the cluster does.
+        If the host does not end the run `within` that time, the cluster does. The default is 10 seconds. `reason` is
+        stored in the log.
         """
         fields: dict[str, Any] = {"reason": reason} if reason else {}
         if within is not None:

@@ -250,7 +250,9 @@ class Run[RunInput = dict[str, Any]]:
         if `fn` goes on. With `repeat=False`, no further attempt follows, and this raises StepInterrupted.
 
         What `fn` changes in the plain data of the object `context` is stored with its outcome. A host that skips the
-        step makes the same changes in its object.
+        step makes the same changes in its object. If it cannot, the run fails with `context_lost`. That happens if the
+        change exceeds 900 kB, adds or moves a database row, or sets a SecretStr or a URL with a password. It also
+        happens if that host has not imported the class of a stored object.
         """
         options = self._with_context(self._options(repeat, None, retry, timeout), context, name)
         return await self._in_host_loop(run_step(self._execution, escape_step_name(name), fn, options))
@@ -289,7 +291,7 @@ class Run[RunInput = dict[str, Any]]:
         """Performs a step whose result is also the result of a tool call.
 
         With `repeat=False`, a call that was cut off returns the text `{"status":"interrupted","reason":"host_lost"}`.
-        After a timeout, its `reason` is `timeout`.
+        After a timeout, its `reason` is `timeout`. The other arguments are those of `step`.
         """
         options = self._with_context(self._options(repeat, call_id, retry, timeout), context, call_id)
         return await self._in_host_loop(run_step(self._execution, f"tool:{escape_step_name(call_id)}", fn, options))
@@ -393,7 +395,7 @@ class Run[RunInput = dict[str, Any]]:
         """Creates a child run, once, that begins when this run has ended, also after a cancel. It returns at once.
 
         `on` has the statuses after which the child runs, by default all. The child finds the status in `caller_status`.
-        Call this before the step that creates what the child removes.
+        Call this before the step that creates what the child removes. `agent` and `limit` are those of `Client.ask`.
         """
         if on is not None and not _are_end_statuses(on):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
@@ -450,7 +452,7 @@ class Run[RunInput = dict[str, Any]]:
         write to the thread can decide. After `expires_at`, the interrupt can only be cancelled.
 
         With `expects`, the cluster rejects a resolved decision unless `approved` in its payload is a boolean.
-        `response_schema` and `metadata` are for the frontend.
+        `reason`, `message`, `response_schema` and `metadata` are for the frontend.
         """
         if not isinstance(expires_at, datetime | None):
             raise TypeError(f"expires_at must be a datetime with a time zone, not {expires_at!r}")

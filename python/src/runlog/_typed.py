@@ -31,6 +31,8 @@ class TypedAgent(Generic[Input, Result]):  # noqa: UP046
 
     A pydantic model keeps its `model_fields_set`. The JSON also has the fields that were not set, with their defaults.
 
+    To get the decisions on interrupts, declare `resume: list[dict[str, Any]] | None = None` in the input class.
+
     If the result is a union, annotate the variable: `find: TypedAgent[Query, Page | None] = TypedAgent(...)`.
     """
 

@@ -4,6 +4,9 @@ The JSON of `Query(text="a")` also has the default `limit: 10`, so the host cann
 sender therefore lists such fields in the run's metadata, under the key UNSET, and the host marks them as unset again.
 
 A program can copy that metadata to a run with another input. So the list comes with a digest of its input.
+
+All fields count as set if the list does not fit into the run's metadata. They also do in the result of a call, a first
+input or the input of a deferred child that was stored before level 16.
 """
 
 import hashlib

@@ -2,6 +2,8 @@
 
 SQLAlchemy empties a row at each commit, and loads its fields again when they are read. A stored copy of these fields
 would replace what the database has. The ORMs are looked up among the loaded modules, so this imports none.
+
+The record has only a hash of each changed field that is not committed. A new host compares its row with that.
 """
 
 import sys

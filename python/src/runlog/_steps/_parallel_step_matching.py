@@ -6,6 +6,10 @@ For example, two tasks each await a lookup, and then call the step `invoice`. An
 The task alone does not always tell the item: the workers of a pool can take other items than before. So a record also
 has a digest of the values that the step's function has captured. `_choose` has the rules. A call that no record fits
 waits until the other tasks have taken theirs, and is then a new step. If they do not, the run fails.
+
+So a function that captures the time or a random value looks like another item. Its replay can wait up to 5 seconds for
+a task with the recorded values. The run diverges if its values are those of a later step with that name, or if this
+host starts more or fewer tasks of the same function before it.
 """
 
 import asyncio
