@@ -208,7 +208,10 @@ export interface Options {
    * it. Default: false.
    */
   keepWaiting?: boolean;
-  /** A run fails after more takeovers than this in a row without progress. Releases do not count. Default: 5. */
+  /**
+   * A run fails after more takeovers than this in a row without progress. Releases do not count. A claim that arrives
+   * after its host has given up does count. So with 0, a run can fail although no agent has seen it. Default: 5.
+   */
   maxTakeovers?: number;
   /**
    * Sends all requests. By default, Node.js uses `node:http`, which needs less CPU. It uses the global `fetch` if the
@@ -1569,6 +1572,9 @@ export declare class Runlog {
   /**
    * Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does.
    * That time is 10000 by default. A `reason` is stored in the log.
+   *
+   * A run with a deferred child, a `limit` or a schedule ends only when its running functions have returned. So does a
+   * run of an agent with a `concurrency`. Other runs end at once.
    */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**
@@ -1580,6 +1586,8 @@ export declare class Runlog {
    * Stops this process gracefully, for example on SIGTERM. It claims no more runs, and lets running steps finish. It
    * gives a run up when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000)
    * it acts like `close`. If the cluster then does not respond, it resolves 2 s later, and the leases expire.
+   *
+   * A step that contains a long wait is cut off, unless it has `repeat: false`.
    */
   drain(options?: { withinMs?: number }): Promise<void>;
   /** Gives up all runs of this client, so that other hosts can take them over at once. */

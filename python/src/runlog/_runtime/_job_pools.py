@@ -3,6 +3,9 @@
 That executor has only a few threads, so the hanging jobs of one run would block all other runs, and the exit. Here each
 attempt of a step has its own pool, and so has the code of each run outside steps. A pool only limits how many of the
 shared worker threads its jobs use at once.
+
+A library that has started before the client does not see an agent's `run_in_executor(None, …)`. So that job lacks the
+library's span or scope. `asyncio.to_thread` keeps them.
 """
 
 import atexit
