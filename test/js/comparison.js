@@ -245,11 +245,9 @@ function differences(got, wanted, path) {
  * @param {Feature[]} features
  */
 function checkTable(page, features) {
-  const rejected = Map.groupBy(
-    features.filter(({ refused }) => refused),
-    ({ name }) => name,
-  );
-  const rows = [...rejected].map(([name, [{ instead }]]) => `| ${name} | ${instead} |\n`);
+  const rows = features.filter(({ instead }) => instead).map(({ name, instead }) => `| ${name} | ${instead} |\n`);
+  const named = new Set(features.filter(({ refused }) => refused).map(({ name }) => name));
+  assert.equal(rows.length, named.size, "each rejected feature needs one advice");
   const file = new URL(`../../docs/howto/${page}`, import.meta.url);
   const text = readFileSync(file, "utf8");
   const table = /(<!-- rejected features -->\n)(\|.*\n)*/;
