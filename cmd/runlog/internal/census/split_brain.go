@@ -17,7 +17,7 @@ type SplitError struct{ Finding string }
 // SplitAdvice says what to do about a [SplitError].
 const SplitAdvice = "check the addresses. Clusters are never merged, so you lose the writes of the one that you give up. " +
 	"Save each with \"runlog backup --server URL\". Then stop the nodes that you give up, move their data directories away, and start them with --join. " +
-	"See \"Two clusters\" in the guide to repairs"
+	"See \"Split brain\" in the guide to repairs"
 
 // Error returns the finding and the advice.
 func (e *SplitError) Error() string { return e.Finding + ". Next: " + SplitAdvice }

@@ -117,7 +117,7 @@ var nextStep = map[string]string{
 	"leader":     "start a majority of the nodes, then run: runlog cluster status",
 	"caughtUp":   "wait, then run: runlog cluster status",
 	"forwarding": "allow connections from this node to the Raft address of the leader, which \"runlog cluster status\" shows",
-	"cluster":    "follow this message, or see \"Two clusters\" in the guide to repairs",
+	"cluster":    "follow this message, or see \"Split brain\" in the guide to repairs",
 	"level":      "runlog cluster status",
 	"copy":       "follow this message, or see \"An old copy of a disk\" in the guide to repairs",
 	"disk":       "delete other files, or make the disk larger. df -h shows its space",
