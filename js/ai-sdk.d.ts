@@ -60,6 +60,8 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
  * - The model does not get what `step.inbox` takes, so return it from the tool.
  * - `prepareStep` can return a model, but not the name of one. Middleware of the model also sees `raw` parts.
  * - The generated files of a reply, except the largest, must fit into 1 MiB as base64.
+ * - An approver cannot edit the call of a tool without `execute`, or one that `experimental_toolApprovalSecret` has
+ *   signed. `toolApproval` decides about an edited call.
  * - `toolApproval` is a TypeError with version 6 of `ai`, which ignores it.
  */
 export declare function invoke<

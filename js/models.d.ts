@@ -168,6 +168,10 @@ export interface HistoryOptions {
  * count those. If the run's decision on an interrupt is a denial (see `durableTool`) or a cancel, that call gets the
  * result `{"status":"denied"}`.
  *
+ * runlog takes the result of a tool that is not durable from the next model request. So raise an interrupt before you
+ * send a placeholder for its call. If such a tool calls a model, give that model a client with `silent`. Otherwise its
+ * reply is in the chat. A response with `background: true` is stored whole, with its instructions.
+ *
  * A rejected file in a tool's result is not replaced. To continue such a chat, edit the user message before that call.
  * The current time in a system prompt counts as a change, so Claude then loses its thinking.
  *

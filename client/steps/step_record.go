@@ -18,7 +18,7 @@ import (
 //	{"cancelled":"sleep#1"}                     the agent has cancelled a wait
 //
 // A wait is a step that waits, such as a sleep. A step's scope is the function that has called it: the agent, or an outer step.
-// Other kinds of record are about the run. docs/internals/storage.md describes them all. The JSON must stay stable.
+// Other kinds of record are about the run. docs/internals/storage.md lists them. The JSON must stay stable.
 type record struct {
 	Begin string         `json:"begin,omitempty"`
 	Ms    int64          `json:"ms,omitempty"`   // how long a replay of the scope took to reach this step, if 1 s or more

@@ -2,8 +2,8 @@ package command
 
 import "github.com/runlog/runlog/event"
 
-// The levels. A "kind" is the number of a type of command ([Kind]), and a new kind gets a new level. The table in
-// docs/reference/compatibility.md links each feature to its description. [event.LevelCurrent] is the last of them.
+// The levels. A "kind" is the number of a type of command ([Kind]), and a new kind gets a new level.
+// docs/reference/compatibility.md says which versions work together. [event.LevelCurrent] is the last of them.
 const (
 	// LevelRuns has runs, leases, cancels and locks.
 	LevelRuns event.Level = 1

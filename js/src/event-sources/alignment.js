@@ -28,7 +28,7 @@ const maxNoticeSearchEvents = 1024;
 const maxNoticeSearchChars = 256 << 10;
 
 /**
- * Compares a replay with the log, by the rules of `POST /v1/runs/{runId}/replay` (docs/reference/api.md). Both sides
+ * Compares a replay with the log, by the rules of `POST /v1/runs/{runId}/replay` (event/alignment/doc.go). Both sides
  * are read as streams, so a long run needs little memory.
  */
 export class Alignment {

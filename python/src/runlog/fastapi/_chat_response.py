@@ -26,6 +26,7 @@ async def chat_response(
 
     `input` is that model of the package ag-ui-protocol, or its JSON. Its messages are compared with the thread: they
     can add to it, edit it, or ask for another reply. An empty list only loads the chat, and follows its open run.
+    If the list lacks the last turns, its new message replaces them, unless one is still open.
 
     Whoever can call the route can read `thread_id`. So make it from the user's id and `input.thread_id`.
 

@@ -16,7 +16,7 @@ def hosting(
 ) -> Callable[[object], AbstractAsyncContextManager[None]]:
     """Returns a `lifespan` that serves agents by their names. At the end, it drains the host and closes the client.
 
-    `options` go to `Client.serve`.
+    Give it to the outermost app, because Starlette runs no `lifespan` of a mounted one. `options` go to `Client.serve`.
     """
 
     @asynccontextmanager

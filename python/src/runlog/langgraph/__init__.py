@@ -13,6 +13,9 @@ a chat exists twice: as the graph's *state*, which the model gets, and as the *c
 - Inside a tool of `durable_tools`, a subgraph with `checkpointer=True` does not remember earlier calls.
 - `no_repeat` needs `invoke` and the run's checkpoints. So it fails in an inner graph with its own `thread_id`.
 - Parallel agents must not use the same id for their tool calls.
+- After a Stop or a failure inside a subgraph, the next turn gets its messages, but not its other updates.
+- If a node calls a subgraph with the user's messages, readers get its texts as replies, with the metadata
+  `langgraph.worker`.
 - As a child run, a graph returns its `structured_response`, or else its last text, or else its state.
 
 # Interrupts
@@ -27,6 +30,18 @@ a chat exists twice: as the graph's *state*, which the model gets, and as the *c
   fails with `interrupt_outdated`.
 - The first `invoke` of a run gets the decisions. If its graph lacks the node that asked, an approval fails with
   `approved_call_skipped`.
+- A `run.tool` before `interrupt()` returns its stored result only if the call has the same id.
+- If a reopened interrupt gets another decision, the steps after it in its node run again. One with `repeat=False` does
+  so only if a denial becomes an approval. If a finished call is now denied, the state lacks its updates.
+
+# Steps and tools
+
+- A synchronous node has its own thread, so it calls `asyncio.run(run.tool(...))`.
+- In each attempt of a `retry_policy`, a finished step returns its stored result. So check a result inside its step.
+- The host releases a waiting run only if the node that waits has called no model or tool.
+- Readers see the provider's own tools only if a Stop cuts off their reply.
+- With `LANGGRAPH_STRICT_MSGPACK`, a tool's result can have only the classes that a checkpoint can have.
+- With `ShellToolMiddleware`, a new host starts a new shell.
 
 # Masks
 
@@ -37,6 +52,9 @@ hooks. If a hook jumps over a later one, the result is withheld.
 If a reply quotes the exception of a model call, as that of `ModelRetryMiddleware` does, readers get "The model call
 failed." After a Stop, a single streamed text outside subagents and tools counts as the reply, even if it was meant for
 another key. The tag `nostream` prevents that. The transcript keeps a message that a hook blocks.
+
+For a text of your own, give `ModelRetryMiddleware` an `on_failure`. A mask of a user's message changes the transcript,
+but not the events. Most edits store a MESSAGES_SNAPSHOT. A frontend that reads none shows the edit after a reload.
 
 # Checkpoints
 

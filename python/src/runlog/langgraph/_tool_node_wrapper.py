@@ -62,6 +62,8 @@ def durable_tools(
 
     `no_repeat` has the tools, or their names, that do not run again if a host dies during their call. A name that no
     ToolNode with this wrapper has makes the run fail.
+
+    Put it last among the middleware of an agent, because middleware after it runs inside the tool's step.
     """
     options = _WrapperOptions(no_repeat)
 

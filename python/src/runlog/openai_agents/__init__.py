@@ -10,6 +10,8 @@ the SDK can fail to resume an interrupt. Send a new message then.
 # Limits
 
 - Hooks get a copy of the agent. Readers do not see hosted tools, such as a web search.
+- `raw_responses` of a custom model lack `request_id` and `raw_usage`.
+- After a rename of an agent, the approval of its open interrupt fails with `approved_call_skipped`.
 - A timeout around `invoke` also times out the running tools. If a model call has exceeded `ModelSettings.timeout`, a
   new host waits for that time again.
 - What a guardrail has blocked or masked stays in a step record, which a credential with `write` can read. If an agent's
