@@ -78,5 +78,5 @@ async def test_a_tool_that_has_failed_runs_at_the_next_approval(stage: Stage) ->
 async def test_the_interrupt_has_the_hint_and_the_payload(stage: Stage) -> None:
     await stage.turn(Desk(), "use refund", "waiting")
     [asked] = await stage.interrupts()
-    assert (asked["message"], asked["metadata"]["payload"]) == ("How much?", {"euros": 0})
+    assert (asked["message"].partition("\n\n")[2], asked["metadata"]["payload"]) == ("How much?", {"euros": 0})
     assert await stage.roles() == ["user", "assistant"]

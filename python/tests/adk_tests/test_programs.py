@@ -104,6 +104,7 @@ async def turn(app: httpx.AsyncClient, text: str = "", **fields: Any) -> list[An
 async def test_the_guide(app: httpx.AsyncClient, env: dict[str, str]) -> None:
     await turn(app, "Tell me all about soil")
     [asked] = (await turn(app, "Refund order 7"))[-1]["outcome"]["interrupts"]
+    assert asked["message"].startswith('Approve refund({"order": "7"})?')
     events = await turn(app, resume=[{"interruptId": asked["id"], "status": "resolved", "payload": {"approved": True}}])
     assert [event["content"] for event in events if event["type"] == "TOOL_CALL_RESULT"] == ["Refunded 7"]
     runs = httpx.get(f"{env['RUNLOG_SERVER']}/v1/threads/ana:chat", trust_env=False).json()["runs"]

@@ -134,8 +134,15 @@ def ask_for_approvals(run: runlog.Run[Any], events: list[Event], needs: Literal[
         if one.waits and one.request:
             asked = (one.request.args or {})["toolConfirmation"]
             metadata = {"payload": asked["payload"]} if "payload" in asked else None
-            details = {"message": asked.get("hint"), "tool_call_id": one.call.id, "metadata": metadata}
+            message = _question(one.call, asked.get("hint"))
+            details = {"message": message, "tool_call_id": one.call.id, "metadata": metadata}
             run.interrupt(one.interrupt_id, reason="tool_call", needs=needs, **details)
+
+
+def _question(call: FunctionCall, hint: str | None) -> str:
+    """A person must see what they approve, and ADK's own hint lacks the arguments."""
+    question = f"Approve {call.name}({json.dumps(call.args or {}, ensure_ascii=False, default=str)})?"
+    return f"{question}\n\n{hint}" if hint else question
 
 
 def _is_long_running(one: _Call) -> bool:
