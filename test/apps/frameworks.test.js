@@ -110,6 +110,7 @@ function testGuide(page) {
     await stage.call("/refund/B");
     await fetch(`${stage.url}/chat/2/stop`, { method: "POST", headers: headersOf("ana") });
     await replying;
+    assert.deepEqual((await reload("2")).pendingInterrupts, []);
     await say(tab, "Hello");
     assert.equal(textsOf(tab).at(-1), "Hello: ");
     assert.match(JSON.stringify(model.requests.at(-1).body), /may have taken effect/);

@@ -10,7 +10,7 @@ import pytest
 
 import ledger
 import runlog
-from runlog.fastapi import chat_response
+from runlog.fastapi import chat_response, stop_chat
 from stage import Stage, until
 
 Json = dict[str, Any]
@@ -23,7 +23,7 @@ async def agent(run: runlog.Run) -> None:
 
     async def reply(step: runlog.Step) -> None:
         step.text(" ".join(texts) or "Welcome")
-        await ledger.reach(order)
+        await ledger.reach(order or "decided")
         assert order != "fail"
         for name in {"ask": ["locate"], "pay": ["locate", "pay"], "pay much": ["pay"]}.get(order, []):
             step.tool_call(name, name, {"turn": len(texts)})
@@ -171,6 +171,27 @@ async def test_a_message_of_another_tab_does_not_stop_the_open_reply(frontend: F
         await until(lambda: ledger.entries("b"))
         second = await frontend.open(*chat, user("c"))
     assert [text_in(await events_of(response)) for response in (first, second)] == ["a b", "a b c"]
+
+
+async def test_a_tab_that_has_missed_the_end_of_a_reply_only_loads_it(frontend: Frontend) -> None:
+    question, reply = await frontend.say(user("a long one"))
+    events = await frontend.post(question, reply | {"content": "a lo"})
+    assert (events[-2]["messages"], await frontend.run_count()) == ([question, reply], 1)
+
+
+async def test_a_stop_ends_the_reply_and_the_queue_and_asks_nothing_again(frontend: Frontend) -> None:
+    stage, chat = frontend.stage, await frontend.say(user("pay"))
+    with ledger.holding(["decided"]):
+        responses = [await frontend.open(*chat, resume=[YES])]
+        await until(lambda: ledger.entries("decided"))
+        responses.append(await frontend.open(*chat, user("queued")))
+        await stop_chat(stage.log, stage.thread_id)
+        for response in responses:
+            await events_of(response)
+    statuses = [run["status"] for run in (await stage.log.thread(stage.thread_id))["runs"]]
+    assert (statuses[-2:], ledger.entries("queued")) == (["cancelled", "waiting"], [])
+    assert "outcome" not in (await frontend.post())[-1]
+    await stop_chat(stage.log, stage.thread_id)  # an idle chat stays as it is
 
 
 async def test_an_id_that_is_too_long_gets_422(stage: Stage) -> None:

@@ -2,5 +2,6 @@
 
 from ._chat_response import chat_response
 from ._hosting import hosting
+from ._stop_chat import stop_chat
 
-__all__ = ["chat_response", "hosting"]
+__all__ = ["chat_response", "hosting", "stop_chat"]

@@ -7,6 +7,7 @@
     u1 a1 u2           asked for another reply          a1, u2
     u1 a1 u3           gone back to the first turn      a1, u3
     u1 a1              missed the second turn           no run starts
+    u1 a1 u2 a2…       missed the end of a2             no run starts
 
 So the agent gets the conversation that the browser shows. Its earlier messages come from the thread.
 """
@@ -103,7 +104,10 @@ def _start_of_removed_reply(branch: Branch, posted: PostedInput) -> int | None:
 
 def _has_missed_messages(branch: Branch, posted: PostedInput) -> bool:
     last = next((one for one in reversed(branch.messages) if one["role"] in ("user", "assistant", "tool")), None)
-    return last is not None and all(without_suffix(one["id"]) != without_suffix(last["id"]) for one in posted.messages)
+    if last is None:
+        return False
+    shown = {without_suffix(one["id"]): one for one in posted.messages}.get(without_suffix(last["id"]))
+    return shown is None or (last["role"] == "assistant" and text_of(shown) != text_of(last))
 
 
 def _end_of_turn(branch: Branch, at: int) -> int | None:
