@@ -134,9 +134,14 @@ def ask_for_approvals(run: runlog.Run[Any], events: list[Event], needs: Literal[
         if one.waits and one.request:
             asked = (one.request.args or {})["toolConfirmation"]
             metadata = {"payload": asked["payload"]} if "payload" in asked else None
-            message = _question(one.call, asked.get("hint"))
-            details = {"message": message, "tool_call_id": one.call.id, "metadata": metadata}
-            run.interrupt(one.interrupt_id, reason="tool_call", needs=needs, **details)
+            run.interrupt(
+                one.interrupt_id,
+                reason="tool_call",
+                message=_question(one.call, asked.get("hint")),
+                tool_call_id=one.call.id,
+                needs=needs,
+                metadata=metadata,
+            )
 
 
 def _question(call: FunctionCall, hint: str | None) -> str:
