@@ -7,9 +7,12 @@ import { after, before, describe, it } from "node:test";
 import { StreamProcessor, chat, toolDefinition } from "@tanstack/ai";
 import { runlog } from "@runlog/client";
 import { invoke, runlogPersistence, tailChunks } from "@runlog/client/tanstack";
+import { install } from "../../js/tests/installed.js";
 import { kill, startCluster, until } from "../../js/tests/stage.js";
 import { withWarning } from "./frameworks.js";
 import { scripted, toolOf } from "./tanstack-agent.js";
+
+const { runlogConnection } = await install(import.meta.dirname).load("tanstack-page");
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -104,9 +107,16 @@ describe("a host is killed", { concurrency: 3 }, () => {
       "what the client of TanStack shows",
     );
     const count = (/** @type {string} */ name) => points.filter((point) => point.startsWith(name)).length;
-    return { points, events, messages, counts: ["plan", "charge", "email", "answer"].map(count) };
+    const shownCalls = [page.getMessages(), (await runlogConnection(log).hydrate(threadId)).messages].map(
+      statesOfCalls,
+    );
+    return { points, events, messages, shownCalls, counts: ["plan", "charge", "email", "answer"].map(count) };
   }
 
+  const statesOfCalls = (/** @type {any[]} */ messages) =>
+    messages
+      .flatMap(({ parts }) => parts)
+      .flatMap(({ type, name, state }) => (type === "tool-call" ? `${name} ${state}` : []));
   const said = (/** @type {string} */ turn) => (/** @type {any[]} */ events) =>
     events.some(({ delta }) => delta?.startsWith(turn));
   const charged = (/** @type {any[]} */ events) => events.some(({ type }) => type === "TOOL_CALL_RESULT");
@@ -128,7 +138,8 @@ describe("a host is killed", { concurrency: 3 }, () => {
   });
 
   it("in a tool of noRepeat: the call is interrupted", async (t) => {
-    const { counts, messages } = await survive(t, "email", charged, { noRepeat: ["email"] });
+    const { counts, messages, shownCalls } = await survive(t, "email", charged, { noRepeat: ["email"] });
+    assert.deepEqual(shownCalls, Array(2).fill(["charge complete", "email error"]), "live, and after a reload");
     assert.deepEqual(counts, [1, 1, 1, 1]);
     assert.equal(messages[4].content, '{"status":"interrupted","reason":"host_lost"}');
   });

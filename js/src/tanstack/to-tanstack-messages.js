@@ -34,7 +34,7 @@ export async function* tailChunks(log, runId, options) {
   let threadId;
   for await (const { offset, event: stored } of cache.tail(id, { signal })) {
     const event = log._tenant.receivedEvent(stored);
-    yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
+    yield event.type === "TOOL_CALL_RESULT" ? resultOf(withCutOffAsFailure(event)) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
     // A withdrawal or the start of a retry takes back earlier messages, and a "taken" event moves the messages of a
     // queued run into this one. TanStack's client can do neither, so it gets all messages again.
@@ -43,8 +43,18 @@ export async function* tailChunks(log, runId, options) {
     threadId ??= (await readRun(log._nodes, id, { signal })).threadId;
     const { messages } = await cache.of(threadId).read(path, { signal }, "branch"); // "branch" names the cache's entry
     // These messages go to a reader and not to a model, so those with untrusted instructions stay.
-    yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
+    const shown = toChatMessages(messages.map(withCutOffAsFailure), { allowUntrustedInstructions: true });
+    yield { type: "MESSAGES_SNAPSHOT", messages: shown };
   }
+}
+
+/**
+ * Marks the result of a call that was cut off as failed. A frontend would otherwise show it as the tool's output.
+ * @param {Json} message or an event
+ */
+export function withCutOffAsFailure(message) {
+  const { toolCallId, metadata } = message;
+  return toolCallId && metadata?.interrupted ? { ...message, metadata: { ...metadata, failed: true } } : message;
 }
 
 /**

@@ -4,7 +4,7 @@ import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesTo
 import { withAskedBy } from "../conversation/interrupts-and-decisions.js";
 import { hasCode } from "../errors.js";
 import { optionError } from "../options/value-checks.js";
-import { tailChunks, toChatMessages } from "./to-tanstack-messages.js";
+import { tailChunks, toChatMessages, withCutOffAsFailure } from "./to-tanstack-messages.js";
 /** @import { RunlogConnection } from "../../tanstack-page.js" */
 /** @import { Client, Json } from "../types.js" */
 
@@ -84,7 +84,7 @@ class UseChatConnection {
     const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId);
     return {
       messages: modelMessagesToUIMessages(
-        convertMessagesToModelMessages(/** @type {any[]} */ (toChatMessages(messages))),
+        convertMessagesToModelMessages(/** @type {any[]} */ (toChatMessages(messages.map(withCutOffAsFailure)))),
       ),
       activeRun,
       interrupts:
