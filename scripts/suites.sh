@@ -35,7 +35,7 @@ archive      last     1     1     conformance
 page         last     4.5   4.5   conformance  chromium
 browser      last     -     5     conformance  chromium
 proxies      last     -     2     conformance  apt-get
-apps         last     -     6     conformance  chromium
+apps         last     -     8     conformance  chromium
 copilotkit   last     -     2     conformance  chromium
 agents       last     -     3     conformance  ip namespaces
 TABLE

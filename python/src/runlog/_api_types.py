@@ -93,6 +93,8 @@ class ThreadPage(TypedDict):
     token: str
     """A read with it sees at least this state, on any node."""
     activeRun: NotRequired[JsonObject | None]
+    queued: NotRequired[list[JsonObject]]
+    """The runs that wait for their turn, the oldest first."""
     nextCursor: NotRequired[str]
 
 
