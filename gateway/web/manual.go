@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/gateway/internal/manual"
+	"github.com/runlog/runlog/gateway/response"
 )
 
 // getManual is GET /docs/{page}. The page is a path below docs, for example howto/monitor.md. A node
@@ -74,7 +75,8 @@ func sendManualNotFound(c *gin.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	c.Status(http.StatusNotFound)
+	problem := response.ProblemOf(response.ErrNoRoute)
+	c.Status(problem.Status())
 	return sendManualPage(c, page)
 }
 
