@@ -56,6 +56,7 @@ test_javascript() { # file
 test_target() {
   case $1 in
   ./*) test_go "$1" ;;
+  python/tests/adk_tests/*) PYTEST_ADDOPTS="-k $(basename "$1")" python/frameworks adk ;; # it has its own environment
   *.py) python/check newest pytest --quiet "${1#python/}" ;;
   *) test_javascript "$1" ;;
   esac
