@@ -97,7 +97,7 @@ test("a phone opens the list of pages, and code and diffs have readable colours"
   const pages = page.getByRole("navigation", { name: "Pages" });
   assert.equal(await pages.isVisible(), false);
   await page.getByRole("button", { name: "Pages" }).click();
-  await pages.getByText("Frontends").click();
+  await pages.getByText("Build", { exact: true }).click();
   await pages.getByRole("link", { name: "Add runlog to your app" }).click();
   await page.waitForURL("**/howto/your-app.md");
   for (const colorScheme of /** @type {const} */ (["dark", "light"])) {
