@@ -211,6 +211,29 @@ func TestOnTriesTheBucket(t *testing.T) {
 	})
 }
 
+// A former leader can still be in its trial. The new leader must not depend on the object that it deletes.
+func TestTrialBesideAFormerLeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := start(t, faultybucket.New(), never, nil)
+		var formerKey string
+		c.bucket.SetFault(func(_ context.Context, r faultybucket.Request, do func() error) error {
+			if r.Op == faultybucket.Put && strings.Contains(r.Key, "trial") {
+				formerKey = r.Key
+				return bucket.ErrDenied
+			}
+			return do()
+		})
+		if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); err == nil || formerKey == "" {
+			t.Fatalf("the first trial has the key %q and the error %v", formerKey, err)
+		}
+		c.Stop(c.Leader())
+		c.bucket.SetFault(failing(faultybucket.Get, formerKey))
+		if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestBucketIsLockedLater(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := busy(t)

@@ -121,7 +121,7 @@ func (l *leader) checkMembers(ctx context.Context) error {
 			return err
 		}
 		// Try each kind of request. If the time of the check has run out meanwhile, only a rejection by the bucket counts.
-		if err := bucket.Try(ctx, l.folder, trialKey); ctx.Err() == nil || bucket.Refused(err) {
+		if err := bucket.Try(ctx, l.folder, trialKey(l.ID)); ctx.Err() == nil || bucket.Refused(err) {
 			return err
 		}
 		return nil // a bucket that is only slow can be used

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"encoding/hex"
 	"path"
 	"strconv"
 	"strings"
@@ -11,9 +12,12 @@ import (
 // Keys in the folder of a cluster.
 const (
 	ownerKey   = "owner" // has the token with which a leader marks the folder as its cluster's
-	trialKey   = "trial" // exists for a moment when the archive is switched on
 	packFolder = "packs/"
 )
+
+// trialKey returns the key of an object that exists for a moment when the archive is switched on. Each node has its own, because
+// a former leader can still be in its trial, and would delete the object of the new one.
+func trialKey(node string) string { return "trial-" + hex.EncodeToString([]byte(node)) }
 
 // packKey returns the key of a pack in the folder of the cluster that wrote it.
 func packKey(id command.PackID) string { return packFolder + id.Name() }
