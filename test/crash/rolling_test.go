@@ -96,6 +96,10 @@ func onceRun(url string) event.RunID {
 	return event.RunID("once-" + strings.NewReplacer(":", "-", "/", "-").Replace(strings.TrimPrefix(url, "http://")))
 }
 
+// likeCurl opens a new connection for each request. A node may close an idle one just when a request is sent on it, and
+// Request.Close does not keep a request from taking such a connection out of the pool.
+var likeCurl = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
 // appendPlainly tries once to append to its own run.
 func appendPlainly(ctx context.Context, url string) (status int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
@@ -106,8 +110,7 @@ func appendPlainly(ctx context.Context, url string) (status int, err error) {
 		return 0, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	req.Close = true // curl also opens a new connection for each request
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := likeCurl.Do(req)
 	if err != nil {
 		return 0, err
 	}

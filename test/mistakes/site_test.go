@@ -35,6 +35,9 @@ type machine struct {
 
 func (m *machine) configure(flags ...string) { m.oldFlags, m.flags = m.flags, flags }
 
+// withoutPool opens a new connection for each request, because an idle one may lead to a node that has been killed since.
+var withoutPool = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
 // send returns the status and the body of a response. The status is 0 if there is none in time.
 func (m *machine) send(method, path, body string) (int, []byte) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
@@ -43,8 +46,7 @@ func (m *machine) send(method, path, body string) (int, []byte) {
 	if err != nil {
 		panic(err)
 	}
-	req.Close = true
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := withoutPool.Do(req)
 	if err != nil {
 		return 0, nil
 	}
