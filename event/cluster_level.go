@@ -9,7 +9,7 @@ type Level uint64
 const (
 	// LevelFloor is the level of the last release. Peers and packages must support it, and a node serves requests only from this
 	// level on. So only Apply and the readers of stored data meet lower levels.
-	LevelFloor Level = 18
+	LevelFloor Level = 19
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent Level = 19
+	LevelCurrent Level = 20
 )

@@ -64,8 +64,9 @@ const (
 	// LevelOutcomes changes what the hosts of runs that begin at this level get. A call that takes the id of an earlier run's open
 	// call for another tool gets its own id, and a prompt says which calls wait for a decision. It adds no kind.
 	LevelOutcomes event.Level = 18
-	// LevelSafeDefaults says that all nodes are newer than the release 913d52ed. The packages of this version need it. The
-	// hosts of runs that begin at this level get a transcript that pairs reused ids of calls by newer rules. It adds
-	// [KindCreateTaggedRun], and newer rules for approvals and resumed runs.
+	// LevelSafeDefaults adds [KindCreateTaggedRun], and newer rules for approvals and resumed runs. The hosts of runs that begin at
+	// this level get a transcript that pairs reused ids of calls by newer rules.
 	LevelSafeDefaults event.Level = 19
+	// LevelNoGuesses says that all nodes are newer than the release 5235bda66. The packages of this version need it.
+	LevelNoGuesses event.Level = 20
 )

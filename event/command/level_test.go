@@ -31,7 +31,7 @@ func TestLevelOfEveryKind(t *testing.T) {
 // TestCurrentLevel: package event has the number, because the client needs it. It must be the newest level.
 func TestCurrentLevel(t *testing.T) {
 	t.Parallel()
-	if event.LevelCurrent != command.LevelSafeDefaults {
-		t.Errorf("the current level is %d, and the newest one is %d", event.LevelCurrent, command.LevelSafeDefaults)
+	if event.LevelCurrent != command.LevelNoGuesses {
+		t.Errorf("the current level is %d, and the newest one is %d", event.LevelCurrent, command.LevelNoGuesses)
 	}
 }

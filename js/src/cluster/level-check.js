@@ -7,7 +7,7 @@ import { pause, unlessAborted } from "../platform/timers.js";
 /** @import { Nodes } from "./nodes.js" */
 
 /** The level of the nodes that this package was released with. */
-export const packageLevel = 19;
+export const packageLevel = 20;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 const pollMs = 200;

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 
 from .._errors import RunlogError
 
-PACKAGE_LEVEL = 19
+PACKAGE_LEVEL = 20
 """The level of the nodes that this package was released with."""
 
 _GRACE_TIME = 3.0  # a cluster needs a moment to raise its level
