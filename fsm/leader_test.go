@@ -90,7 +90,7 @@ func (l *leader) commit(e command.Entry) committed {
 	if l.Roster().Level >= command.KindCompressedAppend.Level() {
 		logged.Commands = frames.Compress([]int{0, 50, largeBytes, largeBytes}[l.Applied()%4], e.Commands...)
 	}
-	log := &raft.Log{Index: l.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: command.AppendEntry(nil, logged)}
+	log := &raft.Log{Index: l.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: workload.EncodeEntry(logged, l.Roster().Level)}
 	l.log = append(l.log, log)
 	return committed{log, e, l.Apply(log).([]command.Result)}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/frames"
+	"github.com/runlog/runlog/internal/test/workload"
 )
 
 // TestStateHashIsStable checks what each command adds to the state hash. In a rolling upgrade, nodes with different
@@ -227,13 +228,13 @@ func hashedSteps(t *testing.T) []command.Command {
 	add(command.RaiseLevel{Level: command.LevelConversations},
 		batch(t, "compressed", started, custom(1)).Compress(frames.OfEvent))
 	add(command.RaiseLevel{Level: command.LevelSafeDefaults},
-		command.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000, Tagged: true})
+		command.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000})
 	records := batch(t, "tagged", started, `{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`)
 	records.Epoch = ptr(event.Epoch(1_000_000_001)) // the first epoch after the restore
 	cleanup := childrun.CallOf("clean").Thread("tagged")
 	add(command.CreateRun{
 		Run: event.RunID(cleanup), Thread: cleanup, Started: ptr(ev(t, started)), Caller: "tagged", CallerEpoch: *records.Epoch,
-		DeferOn: event.EveryEnd, Append: &records.Batch, Tagged: true,
+		DeferOn: event.EveryEnd, Append: &records.Batch,
 	})
 	return steps
 }
@@ -244,6 +245,7 @@ func TestEveryKindIsHashed(t *testing.T) {
 	hashed := map[command.Kind]bool{}
 	for _, step := range hashedSteps(t) {
 		hashed[step.Kind()] = true
+		hashed[workload.KindAt(step, command.LevelOutcomes)] = true
 	}
 	for _, kind := range command.Kinds() {
 		if !hashed[kind] {

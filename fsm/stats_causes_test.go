@@ -19,7 +19,7 @@ func TestListsHaveErrorsWithoutTheArchive(t *testing.T) {
 	m, packs := indexing(t)
 	long := strings.Repeat("x", 600)
 	runError := `{"type":"RUN_ERROR","code":"quota","message":"` + long + `"}`
-	m.do(t, command.RaiseLevel{Level: event.LevelFloor})
+	m.do(t, command.RaiseLevel{Level: command.LevelOutcomes})
 	m.do(t, failedRun(t, "old", runError)...)
 	m.do(t, command.RaiseLevel{Level: event.LevelCurrent})
 	m.do(t, failedRun(t, "new", runError)...)

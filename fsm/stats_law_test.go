@@ -170,7 +170,7 @@ func (w *workshop) execute(create command.CreateRun, r *doneRun, decision string
 		}
 	}
 	create.Started = new(ev(w.t, `{"type":"RUN_STARTED","input":{"messages":[],"resume":[`+decision+`]}}`))
-	if create.Tagged = true; !create.Retry && pickOne(w.t, false, false, true) {
+	if !create.Retry && pickOne(w.t, false, false, true) {
 		r.recorded.StartedAt = pickOne(w.t, 0, w.now, w.now-1, w.now-3*hourMs, w.now-20*hourMs, w.now-90*hourMs)
 		r.recorded.DurationMs = pickOne(w.t, new(int64(60_000)), new(int64(0)), nil)
 		create.Recorded = r.recorded

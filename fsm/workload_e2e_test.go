@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/internal/test/workload"
 )
 
 // A new kind of command needs a move in package workload. Otherwise no law of this package covers it.
@@ -20,10 +21,10 @@ func TestWorkloadHasEveryKind(t *testing.T) {
 		missing := command.Kinds()
 		for seed := uint64(0); seed < 400 && len(missing) > 0; seed++ {
 			l := newLeader(t, seed)
-			level := []event.Level{event.LevelCurrent, event.LevelFloor}[seed%2] // only the floor still has the older kinds of CreateRun
+			level := []event.Level{event.LevelCurrent, command.LevelOutcomes}[seed%2] // the second level has the older kinds of CreateRun
 			for c := range l.lead([]event.Level{level}, slices.Repeat([]uint64{1}, 300)) {
 				for i, cmd := range must(command.DecodeEntry(c.Data)).Commands {
-					missing = slices.DeleteFunc(missing, func(k command.Kind) bool { return k == cmd.Kind() && c.results[i].Refusal == nil })
+					missing = slices.DeleteFunc(missing, func(k command.Kind) bool { return k == workload.KindAt(cmd, level) && c.results[i].Refusal == nil })
 				}
 			}
 			l.close(t)

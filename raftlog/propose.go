@@ -63,7 +63,7 @@ func (c *committer) admit(cmd command.Command) (encoded []byte, size int, err er
 		}
 		return c.encoder.encode(a), size, nil
 	}
-	encoded = command.Encode(make([]byte, 0, 512), command.AtLevel(cmd, c.state.Roster().Level))
+	encoded = command.Encode(make([]byte, 0, 512), cmd)
 	size = command.Size(encoded)
 	if err = c.admission.enter(1, size); err != nil {
 		c.lessor.renewRejected(encoded)

@@ -35,9 +35,3 @@ func decodeOpenSignedRunStream(w *wireDecoder) Command {
 	c.Sender = w.sender()
 	return c
 }
-
-func decodeCreateSignedRun(w *wireDecoder) Command {
-	c := decodeCreateWaitingRun(w).(CreateRun)
-	c.Sender, c.Retry, c.KnowsRetries = w.sender(), w.Flag(), w.Flag()
-	return c
-}

@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// This file has the binary frame of a command (kind, length, body), and the bodies of the commands in run.go and of
-// [LeaderStart].
+// This file has the binary frame of a command (kind, length, body), and the bodies of [LeaderStart] and of the commands in
+// run.go, except [CreateRun].
 // docs/internals/storage.md explains the notation of the layouts.
 //
 // One type of command can have several kinds. A stored layout never changes, so new fields come with a new kind, and the
@@ -160,59 +160,6 @@ func decodeAppend(w *wireDecoder) Command {
 
 // encode writes one of these kinds:
 //
-//   - CreateRun: run; thread; parent; grammar; RUN_STARTED flag [event]; holder; leaseMs varint; takeoverMs flag [varint];
-//     reject busy flag; metadata bytes; idempotency key
-//   - CreateRetainedRun: as CreateRun, then retainMs varint, −1: for ever
-//   - CreateWaitingRun: as CreateRun; retainMs flag [varint]; agent; enqueue flag; interrupt flag; startAt varint; limit:
-//     key, max varint; caller; its epoch uvarint
-//   - CreateSignedRun: as CreateWaitingRun; sender; retries its parent flag; the holder knows retries flag
-//   - CreateEndingRun: as CreateSignedRun; the caller's clock varint; timeoutMs varint; deferred on statuses; force flag;
-//     count uvarint; per copy of a deferred child: run, event, agent, key and max varint of its limit, timeoutMs varint,
-//     statuses. The copies get the positions after the entry's commands
-//   - CreateJobRun: as CreateEndingRun; keepWaiting flag; priority; scheduledAt varint
-//   - CreateTaggedRun: see [CreateRun.fields]
-func (c CreateRun) encode(dst []byte) []byte {
-	if c.Kind() == KindCreateTaggedRun {
-		return c.appendTagged(dst)
-	}
-	dst = encoding.AppendBytes(dst, c.Run)
-	dst = encoding.AppendBytes(dst, c.Thread)
-	dst = encoding.AppendBytes(dst, c.Parent)
-	dst = encoding.AppendBytes(dst, c.Grammar)
-	if c.Started == nil {
-		dst = append(dst, 0)
-	} else {
-		dst = appendEventBytes(append(dst, 1), c.Started)
-	}
-	dst = encoding.AppendBytes(dst, c.Holder)
-	dst = binary.AppendVarint(dst, c.LeaseMs)
-	dst = appendOptionalMs(dst, c.TakeoverMs)
-	dst = encoding.AppendFlag(dst, c.RejectBusy)
-	dst = encoding.AppendBytes(dst, c.Metadata)
-	dst = append(dst, c.Key[:]...)
-	switch c.Kind() {
-	case KindCreateJobRun:
-		return appendJob(c.appendEnding(c.appendSigned(dst)), c.Job)
-	case KindCreateEndingRun:
-		return c.appendEnding(c.appendSigned(dst))
-	case KindCreateSignedRun:
-		return c.appendSigned(dst)
-	case KindCreateWaitingRun:
-		return c.appendWaiting(dst)
-	}
-	if c.RetainMs != nil {
-		dst = binary.AppendVarint(dst, *c.RetainMs)
-	}
-	return dst
-}
-
-// appendSigned appends the fields of [KindCreateSignedRun].
-func (c *CreateRun) appendSigned(dst []byte) []byte {
-	return encoding.AppendFlag(encoding.AppendFlag(appendSender(c.appendWaiting(dst), c.Sender), c.Retry), c.KnowsRetries)
-}
-
-// encode writes one of these kinds:
-//
 //   - PatchRun: run; epoch flag [uvarint]; patch bytes
 //   - PatchRetainedRun: as PatchRun, but the patch may be empty; then retainMs flag [varint]. Without a value, the
 //     cluster's retention counts
@@ -248,34 +195,4 @@ func (c LeaderStart) encode(dst []byte) []byte {
 
 func decodeLeaderStart(w *wireDecoder) Command {
 	return LeaderStart{Term: w.Uvarint(), ClusterID: w.Text()}
-}
-
-func (w *wireDecoder) createRun() CreateRun {
-	c := CreateRun{
-		Run: event.RunID(w.Text()), Thread: event.ThreadID(w.Text()), Parent: event.RunID(w.Text()),
-		Grammar: event.Grammar(w.Text()),
-	}
-	if w.Byte() != 0 {
-		c.Started = new(event.Event)
-		w.event(c.Started)
-	}
-	c.Holder = event.HolderID(w.Text())
-	c.LeaseMs = w.Varint()
-	c.TakeoverMs = w.optionalMs()
-	c.RejectBusy = w.Byte() != 0
-	c.Metadata = w.Bytes()
-	copy(c.Key[:], w.Take(16))
-	return c
-}
-
-// The decoders of the kinds from CreateWaitingRun on are in the files of their features. kinds.go has the decoder of
-// each kind.
-
-func decodeCreateRun(w *wireDecoder) Command { return w.createRun() }
-
-func decodeCreateRetainedRun(w *wireDecoder) Command {
-	c := w.createRun()
-	ms := w.Varint()
-	c.RetainMs = &ms
-	return c
 }

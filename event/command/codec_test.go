@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,12 +25,6 @@ var update = flag.Bool("update", false, "rewrite golden files")
 func ptr[T any](v T) *T { return &v }
 
 func genCommand() *rapid.Generator[Command] {
-	return rapid.Custom(func(t *rapid.T) Command {
-		return AtLevel(genPlainCommand().Draw(t, "command"), rapid.SampledFrom([]event.Level{event.LevelFloor, event.LevelCurrent}).Draw(t, "level"))
-	})
-}
-
-func genPlainCommand() *rapid.Generator[Command] {
 	return rapid.Custom(func(t *rapid.T) Command {
 		run := event.RunID(genID("run").Draw(t, "run"))
 		var epoch *event.Epoch
@@ -133,6 +128,9 @@ func TestEntryRoundTrip(t *testing.T) {
 	})
 }
 
+// onlyRead has the golden entries whose forms no node writes any more.
+var onlyRead = []string{"create_run", "create_retained_run", "create_waiting_run", "create_signed_run", "create_ending_run", "create_job_run"}
+
 // Entries of earlier builds are replayed for ever, so their bytes and meaning must not change.
 func TestEntryGolden(t *testing.T) {
 	t.Parallel()
@@ -160,13 +158,13 @@ func TestEntryGolden(t *testing.T) {
 			Run: "r1", Thread: "t1", Parent: "r0", Grammar: event.GrammarStrict, Holder: "h", LeaseMs: 1000, TakeoverMs: ptr[int64](0), RejectBusy: true,
 			Metadata: []byte(`{}`), Key: event.IdempotencyKey{1}, RetainMs: ptr[int64](-1), Agent: "a", Enqueue: true, Interrupt: true, StartAt: 2, SentAt: 3,
 			Limit: event.Limit{Key: "k", Max: 4}, Caller: "c", CallerEpoch: 5, Retry: true, Sender: &event.Sender{Creator: event.Creator{Key: "key", Sub: "sub"}, Writes: true}, KnowsRetries: true,
-			TimeoutMs: 6, DeferOn: event.EveryEnd, Force: true, Job: event.Job{KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 7}, Tagged: true,
+			TimeoutMs: 6, DeferOn: event.EveryEnd, Force: true, Job: event.Job{KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 7},
 		},
 		"create_with_append": CreateRun{
-			Run: "t1/c", Thread: "t1/c", Caller: "r1", CallerEpoch: 1, DeferOn: event.EveryEnd, Tagged: true,
+			Run: "t1/c", Thread: "t1/c", Caller: "r1", CallerEpoch: 1, DeferOn: event.EveryEnd,
 			Append: &event.Batch{Run: "r1", Epoch: ptr[event.Epoch](1), Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 3, Events: []event.Event{{Raw: []byte(`{}`)}}},
 		},
-		"create_recorded": CreateRun{Run: "r1", Thread: "t1", Recorded: event.RecordedTimes{StartedAt: 1_700_000_000_000, DurationMs: ptr[int64](0)}, Tagged: true},
+		"create_recorded": CreateRun{Run: "r1", Thread: "t1", Recorded: event.RecordedTimes{StartedAt: 1_700_000_000_000, DurationMs: ptr[int64](0)}},
 		"create_job_key":  &CreateKey{ID: "k", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{Priority: event.PriorityLow}}}},
 
 		"put_schedule": &PutSchedule{"s", event.SchedulePlan{Cron: "@daily", Zone: "UTC", Input: []byte(`{"a":1}`), Agent: "digest", Limit: event.Limit{Key: "k", Max: 2}, Priority: event.PriorityLow, TimeoutMs: 5000, Metadata: []byte(`{}`), RetainMs: nil},
@@ -245,7 +243,8 @@ func TestEntryGolden(t *testing.T) {
 	for name, c := range golden {
 		path := filepath.Join("testdata", "entries", name+".hex")
 		b := AppendEntry(nil, Entry{Time: 1_700_000_000_000, Commands: []Command{c}})
-		if *update {
+		isWritten := !slices.Contains(onlyRead, name)
+		if *update && isWritten {
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 				t.Fatal(err)
 			}
@@ -261,7 +260,7 @@ func TestEntryGolden(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !bytes.Equal(b, want) {
+		if isWritten && !bytes.Equal(b, want) {
 			t.Errorf("%s: encodes as %x, was %x", name, b, want)
 		}
 		got, err := DecodeEntry(want)

@@ -77,7 +77,7 @@ func creationCost(_ int, decode func() Command) int {
 	case len(c.Deferred) > 0: // a retry that also creates copies of its parent's deferred children
 		// It needs an entry of its own, so that runs are created in the order of their stream ids.
 		return MaxEntryCost
-	case c.Retry, c.Tagged && c.Started != nil && c.Started.Header.Dialogue != nil: // a retry or a resume copies the metadata
+	case c.Retry, c.Started != nil && c.Started.Header.Dialogue != nil: // a retry or a resume copies the metadata
 		return event.MaxMetadataBytes + costFixed
 	}
 	return costFixed

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -69,25 +68,6 @@ func decodeClaimNewRuns(w *wireDecoder) Command {
 
 func (c StartRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeStartRun(w *wireDecoder) Command { return StartRun{Run: event.RunID(w.Text())} }
-
-// appendWaiting appends the fields that only [KindCreateWaitingRun] has.
-func (c *CreateRun) appendWaiting(dst []byte) []byte {
-	dst = appendOptionalMs(dst, c.RetainMs)
-	dst = encoding.AppendBytes(dst, c.Agent)
-	dst = encoding.AppendFlag(encoding.AppendFlag(dst, c.Enqueue), c.Interrupt)
-	dst = binary.AppendVarint(dst, int64(c.StartAt))
-	dst = binary.AppendVarint(encoding.AppendBytes(dst, c.Limit.Key), int64(c.Limit.Max))
-	return binary.AppendUvarint(encoding.AppendBytes(dst, c.Caller), uint64(c.CallerEpoch))
-}
-
-func decodeCreateWaitingRun(w *wireDecoder) Command {
-	c := w.createRun()
-	c.RetainMs = w.optionalMs()
-	c.Agent, c.Enqueue, c.Interrupt = event.AgentName(w.Text()), w.Flag(), w.Flag()
-	c.StartAt, c.Limit = event.Time(w.Varint()), event.Limit{Key: w.Text(), Max: int(w.Varint())}
-	c.Caller, c.CallerEpoch = event.RunID(w.Text()), event.Epoch(w.Uvarint())
-	return c
-}
 
 // decodeAcquireNamedLease reads an [AcquireLease] that is followed by the name of an agent.
 func decodeAcquireNamedLease(w *wireDecoder) Command {

@@ -30,13 +30,6 @@ func (w *wireDecoder) priority() event.Priority {
 	return p
 }
 
-// decodeCreateJobRun reads the format of [CreateRun] that has a Job. It is the format before it, followed by the Job.
-func decodeCreateJobRun(w *wireDecoder) Command {
-	c := decodeCreateEndingRun(w).(CreateRun)
-	c.Job = w.job()
-	return c
-}
-
 func (c *ClaimResult) hasJobs() bool {
 	return slices.ContainsFunc(c.Runs, func(r Claimed) bool { return r.Job != event.Job{} })
 }

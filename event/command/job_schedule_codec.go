@@ -77,7 +77,7 @@ func (c *FireSchedule) encode(dst []byte) []byte {
 	w.Uvarint(c.Version)
 	w.Varint(int64(c.Next))
 	if w.Flag(c.Run != nil); c.Run != nil {
-		return c.Run.encode(w.B) // of KindCreateJobRun
+		return c.Run.appendJobRun(w.B)
 	}
 	return w.B
 }

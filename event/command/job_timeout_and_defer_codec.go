@@ -14,16 +14,8 @@ import (
 func (c TimeOut) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeTimeOut(w *wireDecoder) Command { return TimeOut{Run: event.RunID(w.Text())} }
 
-// appendEnding appends the fields that only [KindCreateEndingRun] has.
-func (c *CreateRun) appendEnding(dst []byte) []byte {
-	w := encoding.Writer{B: dst}
-	w.Varint(int64(c.SentAt))
-	w.Varint(c.TimeoutMs)
-	w.Byte(byte(c.DeferOn))
-	w.Flag(c.Force)
-	return appendDeferred(w.B, c.Deferred)
-}
-
+// appendDeferred writes: count uvarint; per copy of a deferred child: run, event, agent, key and max varint of its limit, timeoutMs
+// varint, statuses. The copies get the positions after the entry's commands.
 func appendDeferred(dst []byte, children []DeferredChild) []byte {
 	w := encoding.Writer{B: dst}
 	w.Uvarint(uint64(len(children)))
@@ -37,14 +29,6 @@ func appendDeferred(dst []byte, children []DeferredChild) []byte {
 		w.Byte(byte(child.On))
 	}
 	return w.B
-}
-
-// decodeCreateEndingRun reads the fields of the previous kind, [KindCreateSignedRun], and then those of appendEnding.
-func decodeCreateEndingRun(w *wireDecoder) Command {
-	c := decodeCreateSignedRun(w).(CreateRun)
-	c.SentAt, c.TimeoutMs, c.DeferOn, c.Force = event.Time(w.Varint()), w.Varint(), event.StatusSet(w.Byte()), w.Flag()
-	c.Deferred = w.deferred()
-	return c
 }
 
 func (w *wireDecoder) deferred() (children []DeferredChild) {

@@ -72,15 +72,12 @@ type CreateRun struct {
 	// needs Started, and no Holder. If the new run is one of these, it inherits the settings that the command leaves unset.
 	event.Job
 
-	// Recorded has the times of a run that has happened earlier. Only the tagged encoding has it.
+	// Recorded has the times of a run that has happened earlier.
 	Recorded event.RecordedTimes
 
 	// Append has step records for Caller, which are written together with its deferred child: both or neither. The result is
-	// that of the append. Only the tagged encoding has it.
+	// that of the append.
 	Append *event.Batch
-
-	// Tagged selects the encoding with tagged fields. [AtLevel] sets it when the command is proposed.
-	Tagged bool
 }
 
 // DeferredChild is a deferred child that is created together with a retry of its caller. Its thread has the same id.
@@ -120,25 +117,8 @@ func (a *Append) Kind() Kind {
 	return KindAppend
 }
 
-// Kind returns the command's number. Below [LevelSafeDefaults], that is the oldest kind that has all fields in use. In the names
-// of these kinds, "Signed" refers to Sender, and "Ending" to timeouts and deferred children.
-func (c CreateRun) Kind() Kind {
-	switch {
-	case c.Tagged || c.Append != nil:
-		return KindCreateTaggedRun
-	case c.Job != event.Job{}:
-		return KindCreateJobRun
-	case c.TimeoutMs != 0 || c.DeferOn != 0 || c.Force || len(c.Deferred) > 0 || c.SentAt != 0:
-		return KindCreateEndingRun
-	case c.Sender != nil || c.Retry || c.KnowsRetries:
-		return KindCreateSignedRun
-	case c.Waits():
-		return KindCreateWaitingRun
-	case c.RetainMs != nil:
-		return KindCreateRetainedRun
-	}
-	return KindCreateRun
-}
+// Kind returns the command's number. Stored entries can have older kinds: see run_create_untagged_codec.go.
+func (CreateRun) Kind() Kind { return KindCreateTaggedRun }
 
 // Kind returns the command's number.
 func (c PatchRun) Kind() Kind {

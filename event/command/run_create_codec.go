@@ -8,18 +8,6 @@ import (
 // This file has the tagged form of [CreateRun]. A new field needs a line at the end of [CreateRun.fields], with the next tag and
 // its level.
 
-// AtLevel returns a command in the form that a cluster at this level writes.
-func AtLevel(c Command, level event.Level) Command {
-	switch c := c.(type) {
-	case CreateRun:
-		c.Tagged = level >= KindCreateTaggedRun.Level()
-		return c
-	case *Conditional:
-		return &Conditional{If: c.If, Command: AtLevel(c.Command, level)}
-	}
-	return c
-}
-
 // fields lists the fields of [KindCreateTaggedRun]. If t reads, w has its input.
 func (c *CreateRun) fields(t *encoding.Tagged, w *wireDecoder) {
 	t.Since(byte(LevelSafeDefaults))
@@ -69,14 +57,14 @@ func (c *CreateRun) fields(t *encoding.Tagged, w *wireDecoder) {
 		func(*encoding.Reader) { c.Append = &decodeAppend(w).(*Append).Batch })
 }
 
-func (c *CreateRun) appendTagged(dst []byte) []byte {
+func (c CreateRun) encode(dst []byte) []byte {
 	t := encoding.WriteTagged(dst)
 	c.fields(&t, nil)
 	return t.End()
 }
 
 func decodeCreateTaggedRun(w *wireDecoder) Command {
-	c := CreateRun{Tagged: true}
+	var c CreateRun
 	t, _ := encoding.ReadTagged(&w.Reader) // the leader has checked the level: see [LevelOf]
 	c.fields(&t, w)
 	t.End()

@@ -85,7 +85,7 @@ func (n *testNode) apply(c command.Command) command.Result {
 	n.now++
 	first := cmp.Or(n.leader, n.Machine)
 	entry := &raft.Log{Index: first.Applied() + 1, Term: 1, Type: raft.LogCommand}
-	entry.Data = command.AppendEntry(nil, command.Entry{Time: n.now, Commands: []command.Command{command.AtLevel(c, first.Roster().Level)}})
+	entry.Data = command.AppendEntry(nil, command.Entry{Time: n.now, Commands: []command.Command{c}})
 	result := first.Apply(entry).([]command.Result)[0]
 	if n.leader != nil {
 		if n.missing = append(n.missing, entry); !n.lagging {

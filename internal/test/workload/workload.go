@@ -144,7 +144,7 @@ func (w *Workload) Next(seed uint64) command.Entry {
 			of(w, w.moves...)(w)
 		}
 	}
-	n := fitting(w.commands)
+	n := w.fitting(w.commands)
 	commands := w.commands[:n:n]
 	w.commands, w.sent = w.commands[n:], append(w.sent, commands...)
 	pause := of[event.Time](w, -50, 0, 1, 100, 100, 400) // the clock of a new leader can be behind
@@ -155,10 +155,10 @@ func (w *Workload) Next(seed uint64) command.Entry {
 }
 
 // fitting returns how many commands a leader puts into the next entry. Apply relies on this limit.
-func fitting(commands []command.Command) int {
+func (w *Workload) fitting(commands []command.Command) int {
 	cost := 0
 	for n, c := range commands {
-		if cost += command.Cost(command.Encode(nil, c)); cost > command.MaxEntryCost && n > 0 {
+		if cost += command.Cost(encode(c, w.state.Roster().Level)); cost > command.MaxEntryCost && n > 0 {
 			return n
 		}
 	}
@@ -172,9 +172,8 @@ func (w *Workload) Runs() []event.RunID { return w.runs }
 
 // send adds a command to this entry or to a later one. Like a leader, it rejects a command above the level.
 func (w *Workload) send(c command.Command) {
-	c = command.AtLevel(c, w.state.Roster().Level)
 	switch {
-	case !w.has(c.Kind().Level()):
+	case !w.has(KindAt(c, w.state.Roster().Level).Level()):
 	case w.oneIn(15):
 		w.late = append(w.late, c)
 	default:
