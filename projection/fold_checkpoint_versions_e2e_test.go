@@ -44,7 +44,7 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 }
 
-// The prompts of runs that began at level 15, 17 or 18 must not change, so the code of the last release is the oracle. That
+// The prompts of runs that began at level 15, 17, 18 or 19 must not change, so the code of the last release is the oracle. That
 // code has passed this test with the releases before it.
 func TestOlderTranscriptsAreThoseOfTheirReleases(t *testing.T) {
 	runs := append(runsToCompare(t), chatsToCompare()...)
@@ -53,12 +53,8 @@ func TestOlderTranscriptsAreThoseOfTheirReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := release.Source(t, release.LastCommit(t), "go.mod", "go.sum", "event", "internal", "projection")
-	for kind, inRelease := range map[Kind]Kind{
-		KindLevel15Transcript: KindLevel15Transcript,
-		KindLevel17Transcript: KindLevel17Transcript,
-		KindLevel18Transcript: KindTranscript,
-	} {
-		released := checkpointsIn(t, dir, input, strconv.Itoa(int(inRelease)))[inRelease]
+	for _, kind := range []Kind{KindLevel15Transcript, KindLevel17Transcript, KindLevel18Transcript, KindTranscript} {
+		released := checkpointsIn(t, dir, input, strconv.Itoa(int(kind)))[kind]
 		for i, run := range runs {
 			fold, present := New(kind), New(KindTranscript)
 			for _, raw := range run {

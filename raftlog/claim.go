@@ -26,8 +26,7 @@ import (
 // Picked is the leader's response to a claim.
 type Picked struct {
 	Picks []command.Pick
-	// Expired lists the picks that would take over an expired lease, whose old host can still be at work. A leader of an earlier
-	// version leaves it empty.
+	// Expired lists the picks that would take over an expired lease, whose old host can still be at work.
 	Expired []command.Pick
 	// Index is a log entry at which all of these runs were ready.
 	Index uint64

@@ -87,7 +87,7 @@ func (s *snapshotSender) contentBytes() (uint64, error) {
 	return content, err
 }
 
-// StatusArgs asks for a node's status. A node of level 18 ignores its other fields.
+// StatusArgs asks for a node's status.
 type StatusArgs struct {
 	Unused bool // gob needs one field that [Empty] has, too
 	// SnapshotBytes is the size of the keys and values in a snapshot that the caller wants to send, or 0.

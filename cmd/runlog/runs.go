@@ -12,7 +12,6 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/command"
 )
 
 // runsCmd lists runs.
@@ -45,9 +44,6 @@ type runsCmd struct {
 func (c *runsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.check(); err != nil {
 		return err
-	}
-	if c.Cause != "" || c.Tool != "" {
-		c.NeedsLevel = command.LevelSafeDefaults
 	}
 	cl, err := c.Connect(ctx, t)
 	if err != nil {

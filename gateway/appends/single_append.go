@@ -62,7 +62,7 @@ func (api *API) batchHeaders(c *gin.Context, b *event.Batch) error {
 		return err
 	}
 	b.Epoch, b.Expect = (*event.Epoch)(epoch), (*event.Offset)(expect)
-	b.Producer, err = request.Producer(h, api.State.Level())
+	b.Producer, err = request.Producer(h)
 	return err
 }
 

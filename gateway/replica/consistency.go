@@ -60,9 +60,6 @@ type State struct {
 	writes localWrites // the log indexes of the writes that went through this node
 }
 
-// Level returns the level of the cluster, as far as this node has applied the log.
-func (s *State) Level() event.Level { return s.Runs.Roster().Level }
-
 // Settle waits until this node's state is as fresh as f requires. It also waits for the writes that went
 // through this node: those to the run with this id, or all of them if id is empty.
 func (s *State) Settle(ctx context.Context, id event.RunID, f Freshness) error {

@@ -45,9 +45,9 @@ func IdempotencyKey(h http.Header) (string, error) {
 }
 
 // Producer reads what makes an append safe to repeat: the producer headers, or else its Idempotency-Key. It returns nil if the
-// request has neither. Below [command.LevelSafeDefaults], other nodes could not apply a key, so it is ignored.
-func Producer(h http.Header, level event.Level) (*event.Producer, error) {
-	if numbered, err := producerHeaders(h); numbered != nil || err != nil || level < command.LevelSafeDefaults {
+// request has neither.
+func Producer(h http.Header) (*event.Producer, error) {
+	if numbered, err := producerHeaders(h); numbered != nil || err != nil {
 		return numbered, err
 	}
 	key, err := IdempotencyKey(h)

@@ -205,7 +205,7 @@ func (api *API) append(c *gin.Context, s stream) error {
 	if r.seq, err = h.seq(); err != nil {
 		return err
 	}
-	if r.producer, err = request.Producer(h.Header, api.replica.Level()); err != nil {
+	if r.producer, err = request.Producer(h.Header); err != nil {
 		return err
 	}
 	b, err := request.ReadBodyUpTo(c, maxBody)

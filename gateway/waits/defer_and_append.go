@@ -78,7 +78,7 @@ func (api *API) deferAndAppend(c *gin.Context, writer host, o *request.Object, e
 // parseRecords returns the append of a request. Other events than step records could end the caller, or need a review.
 func (api *API) parseRecords(c *gin.Context, writer host, events []byte) (_ *event.Batch, err error) {
 	b := &event.Batch{Run: writer.run, Epoch: &writer.epoch}
-	if b.Producer, err = request.Producer(c.Request.Header, api.State.Level()); err != nil {
+	if b.Producer, err = request.Producer(c.Request.Header); err != nil {
 		return nil, err
 	}
 	if b.Producer == nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/command"
 	"github.com/runlog/runlog/event/interrupts"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -120,9 +119,7 @@ func doubtfulApprovals(ctx context.Context, s *state.State, thread event.ThreadI
 			return t.Review(), nil, replacedBy(i)
 		case decisions[i.ID].Permits && i.Status == event.InterruptPending:
 			a := approval{Interrupt: i, isOvertaken: i.RaisedBy != newest}
-			if s.Roster.Load().Level >= command.LevelSafeDefaults {
-				a.addDoubts(decisions[i.ID], parent)
-			}
+			a.addDoubts(decisions[i.ID], parent)
 			if a.isOvertaken || a.mayBeOffBranch || a.mayMeanFormer {
 				doubtful = append(doubtful, a)
 			}
@@ -216,11 +213,7 @@ func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*s
 // of another tool, the open call stays in the transcript, but a host's result for it would go to the new call. Under the rules of
 // level 17, the new call replaces it, which a review notices. So the review is then repeated with those rules.
 func (rd *ProjectionReader) reviewByBothRules(ctx context.Context, runs []*state.RunRead, review func(transcript projection.Fold) error) error {
-	present := projection.KindTranscript
-	if rd.state.Roster.Load().Level < command.LevelSafeDefaults { // the hosts of the deciding run get the older ids
-		present = projection.KindLevel18Transcript
-	}
-	for _, kind := range []projection.Kind{present, projection.KindLevel17Transcript} {
+	for _, kind := range []projection.Kind{projection.KindTranscript, projection.KindLevel17Transcript} {
 		transcript, err := rd.foldRuns(ctx, runs, kind, runs[len(runs)-1].Run.Tail)
 		if err == nil {
 			err = review(transcript)

@@ -140,8 +140,6 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *command.PackedRun) (e
 	} else {
 		tally := whole.Tally()
 		tally.Started = nil // the summary in a pointer has no such field. The one in the search index has it
-		// A node of level 18 cannot read a summary with this mark.
-		tally.TokensIncomplete = tally.TokensIncomplete && p.state.Level() >= command.LevelSafeDefaults
 		packed.Summary = tally.Encode()
 	}
 	// A run without an id is deleted, and only forks keep it. It gets no row in the index, and no projections.

@@ -1,7 +1,9 @@
 package apitest
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +12,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/accesskey"
+	"github.com/runlog/runlog/event/command"
+	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -230,10 +234,27 @@ var earlierCases = []struct{ name, script, want string }{
 	{"other steps, yes, no, yes", "a ask:ok\n b ok=1 +s fail\n d ok=no +s =s fail\n r ok=1", "b +s"},
 }
 
-// The cases have approvals that only level 18 accepts, such as one on another branch. Their runs can still be open.
+// lenientReview accepts the approvals that nodes of level 18 have accepted, such as one on another branch.
+type lenientReview struct{ gateway.Reader }
+
+func (r lenientReview) ReviewDecisions(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+	admit func(context.Context, func(context.Context) error) error,
+) (event.Review, error) {
+	review, err := r.Reader.ReviewDecisions(ctx, thread, run, started, admit)
+	if errors.Is(err, event.ErrInterruptOutdated) || errors.Is(err, event.ErrInterruptNotPending) {
+		return review, nil
+	}
+	return review, err
+}
+
+// serveLevel18 lets a test write runs as a cluster of level 18 has stored them. Such runs can still be open.
+func serveLevel18(t *testing.T) *harness {
+	return serve(t, newNode(t, command.LevelOutcomes), func(c *gateway.Config) { c.Reader = lenientReview{c.Reader} })
+}
+
 func TestEarlierSteps(t *testing.T) {
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelFloor))
+	h := serveLevel18(t)
 	for i, c := range earlierCases {
 		thread := fmt.Sprint("t", i)
 		h.play(thread, c.script)
@@ -247,7 +268,7 @@ func TestEarlierSteps(t *testing.T) {
 func TestEarlierStepsAreTheSameForEveryHost(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	h := serve(t, newNode(t, event.LevelFloor))
+	h := serveLevel18(t)
 	for i, c := range earlierCases {
 		thread := fmt.Sprint("t", i)
 		h.play(thread, c.script)

@@ -22,7 +22,7 @@ func (h *harness) keptSteps(run string) string {
 
 func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 	t.Parallel()
-	h, lastRelease := start(t), serve(t, newNode(t, event.LevelFloor))
+	h, level18 := start(t), serveLevel18(t)
 	for i, c := range []struct{ name, script, want string }{
 		{"a later step fails", "a ask:ok\n b ok=1 +pay =pay +mail !mail fail\n r ok=1", "pay"},
 		{"a cancel", "a ask:ok\n b ok=1 +pay =pay +mail cancel\n r ok=1", "pay"},
@@ -46,8 +46,8 @@ func TestSameDecisionKeepsWhatARetryKeeps(t *testing.T) {
 		if got := h.keptSteps(thread + "r"); got != c.want {
 			t.Errorf("%s: keeps %q, want %q", c.name, got, c.want)
 		}
-		lastRelease.play(thread, c.script)
-		if got := lastRelease.keptSteps(thread + "r"); got != "" {
+		level18.play(thread, c.script)
+		if got := level18.keptSteps(thread + "r"); got != "" {
 			t.Errorf("%s: a run of level 18 keeps %q", c.name, got)
 		}
 	}

@@ -120,13 +120,3 @@ func TestAppendOfDurableStreamsWithAKeyIsWrittenOnce(t *testing.T) {
 		}
 	}
 }
-
-// Nodes of the last release can neither decode such an append nor apply it.
-func TestKeyOfAnAppendWaitsForItsLevel(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, command.LevelSafeDefaults-1))
-	h.run("r")
-	for range 2 {
-		h.has(h.must(200, "POST", "/v1/runs/r/events", custom(1), key("k")...), "duplicate", "false")
-	}
-}

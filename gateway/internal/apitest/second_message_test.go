@@ -59,15 +59,6 @@ func TestSecondMessageFollowsItsTicket(t *testing.T) {
 	}
 }
 
-func TestSecondMessageWaitsForItsLevel(t *testing.T) {
-	t.Parallel()
-	h := serve(t, newNode(t, command.LevelSafeDefaults-1))
-	h.must(201, "POST", "/v1/runs", `{"threadId":"t"}`)
-	if h.isQueued(withMessage + `,"agent":"a"`) {
-		t.Error("a cluster of the last release's level has queued a run")
-	}
-}
-
 func TestRunThatWaitsForItsStartBlocksOnlyIfItWasEnqueued(t *testing.T) {
 	t.Parallel()
 	tomorrow := time.Now().Add(24 * time.Hour)

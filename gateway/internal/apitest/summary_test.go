@@ -66,7 +66,7 @@ func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 	h.append("a", userMessageIn("u1", `"Q"`), finished())
 	h.append("b", userMessageIn("u2", pdf), storedReply("b-1-1", "OWN"), summaryBefore("u2"), finished())
 	create := func(run string) {
-		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t","takeoverMs":60000,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run))
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t","onBusy":"allow","takeoverMs":60000,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run))
 	}
 	check := func(run string, weighed bool) {
 		t.Helper()

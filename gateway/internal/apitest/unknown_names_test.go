@@ -152,16 +152,6 @@ func TestFreeDataAndAllowedNamesPass(t *testing.T) {
 	h.problem(400, "bad_request", "GET", "/v1/stream/_runs?thread_id=t", "")
 }
 
-func TestAskOfTheLastReleaseMaySendAnyOption(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	const spread = `{"input":{},"colour":"red","context":1}`
-	h.must(201, "POST", "/v1/runs", spread, "Runlog-Client-Level", "18")
-	h.must(400, "POST", "/v1/runs", spread, "Runlog-Client-Level", "19")
-	h.must(400, "POST", "/v1/runs", spread)
-	h.must(400, "POST", "/v1/runs", `{"run_id":"r"}`, "Runlog-Client-Level", "18")
-}
-
 func TestNotFoundSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -19,9 +19,6 @@ import (
 type Connection struct {
 	Server []string `help:"URLs of one or more nodes. Default: those in the access file, or the three nodes of runlog dev." type:"node" placeholder:"URL"`
 	CredentialFile
-
-	// NeedsLevel is set by a command that sends a parameter which older nodes would ignore.
-	NeedsLevel event.Level `kong:"-"`
 }
 
 // CredentialFile has the flag for commands that need a credential.
@@ -95,7 +92,7 @@ func (c *Connection) RetryingClient(d time.Duration) (*client.Client, error) {
 		c.Server = DevServers
 	}
 	c.Server = PreferTLS(c.Server, access)
-	cl, err := client.New(client.Config{Servers: c.Server, Access: access, RetryFor: d, MinLevel: max(event.LevelFloor, c.NeedsLevel)})
+	cl, err := client.New(client.Config{Servers: c.Server, Access: access, RetryFor: d, MinLevel: event.LevelFloor})
 	if err != nil {
 		return nil, UsageError(err.Error())
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"crypto/x509"
+	"fmt"
 	"net"
 	"syscall"
 	"testing"
@@ -28,7 +29,7 @@ func TestViews(t *testing.T) {
 		text   string
 	}{
 		{"healthy", func(*client.Cluster) {}, ""},
-		{"an older version", func(c *client.Cluster) { c.Node, c.Level = "", 11 }, "has level 11, and this version needs level 18"},
+		{"an older version", func(c *client.Cluster) { c.Node, c.Level = "", 11 }, fmt.Sprint("has level 11, and this version needs level ", event.LevelFloor)},
 		{"two leaders in an election", func(c *client.Cluster) { c.Leader = "n2" }, ""},
 		{"cut off", func(c *client.Cluster) { c.Leader = "" }, "cut off from the leader n1"},
 		{"a broken link", func(c *client.Cluster) { c.Nodes[2].Role = "unreachable" }, "cannot reach node n3"},

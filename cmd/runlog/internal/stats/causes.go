@@ -75,15 +75,3 @@ func (r *Report) printCauseNotes(w io.Writer) {
 		fmt.Fprintf(w, "To list the runs of a row, add your other filters to: runlog runs --cause CODE:EXCEPTION --since %s --max 0\n", since)
 	}
 }
-
-// rankExamples gives rankings to the causes from a node of level 18, which has only their examples. Otherwise a sum with the pages
-// of other nodes would look exact.
-func rankExamples(groups []event.GroupStats) {
-	for i := range groups {
-		if g := &groups[i]; g.Example != nil && g.Cause == "" && !g.Rest && g.CountRuns() > 0 {
-			others := g.CountRuns() - 1
-			g.Messages = event.Ranking{Top: []event.RankedText{{Text: g.Example.Message, Runs: 1, AtLeast: others > 0}}, OtherRuns: others}
-			g.Steps = event.Ranking{Top: []event.RankedText{}, OtherRuns: g.CountRuns()}
-		}
-	}
-}

@@ -27,13 +27,11 @@ func (r *Report) Read(ctx context.Context, readPage func(context.Context, event.
 		r.until = min(now, *q.Until)
 	}
 	r.Stats, err = readPage(ctx, q)
-	rankExamples(r.Stats.Groups)
 	q.Since = new(q.Start(now)) // the default would move with Until
 	for r.pages = 1; err == nil && !r.Stats.Complete; r.pages++ {
 		q.Until = new(r.Stats.Since)
 		var older event.Stats
 		if older, err = readPage(ctx, q); err == nil {
-			rankExamples(older.Groups)
 			addPage(&r.Stats, &older, q.By)
 		}
 	}

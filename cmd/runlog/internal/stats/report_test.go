@@ -67,7 +67,7 @@ func TestCountsOfPagesSayIfTheyAreIncomplete(t *testing.T) {
 	report, _ := reportOf(t, event.StatsQuery{By: event.ByCause},
 		`{"since":9,"groups":[{"cause":":","runs":{"failed":7},"messages":{"top":[{"text":"a","runs":4},{"text":"b","runs":2}],"otherRuns":1}}]}`,
 		`{"since":5,"groups":[{"cause":":","runs":{"failed":4},"messages":{"top":[{"text":"c","runs":3},{"text":"a","runs":1}]}}]}`,
-		`{"complete":true,"groups":[{"runs":{"failed":1},"example":{"message":"b"}}]}`) // of level 18
+		`{"complete":true,"groups":[{"cause":":","runs":{"failed":1},"messages":{"top":[{"text":"b","runs":1}]}}]}`)
 	want := "5 × a|3 × b|at least 3 × c|1 more"
 	if got := strings.Join(frequentLines(&report.Stats.Groups[0]), "|"); got != want {
 		t.Errorf("got %q, want %q", got, want)
