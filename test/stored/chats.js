@@ -7,19 +7,35 @@ import { inputTokens, marksIn, newMark } from "./services.js";
 /** @typedef {import("./services.js").Services} Services */
 
 const withOwnSteps = ["js-steps", "python-steps", "go-steps"];
-const withAdapter = ["js-fetch", "ai-sdk", "tanstack", "python-transport", "langgraph", "openai-agents"];
+const withAdapter = ["js-fetch", "ai-sdk", "tanstack", "python-transport", "langgraph", "openai-agents", "pydantic-ai"];
+
+const pdf = btoa(`%PDF-1.7\n${" ".repeat(50_000)}%%EOF`);
 
 /**
  * The last turn of a chat calls `tools`, and stops with the `status`. The tool "refund" needs an approval, and "email"
  * must not run twice.
  * @typedef {object} Situation
+ * @property {string[]} [agents] The default is all that have no hook
+ * @property {true} [hasFile] its first user message has a PDF
  * @property {true} [followsTurn] the chat has an earlier turn, which is only in the archive
  * @property {string} tools
  * @property {true} [approved]
+ * @property {true} [isSecondRun] the reply has failed once. Then came a retry, or the same approval again
  * @property {import("./services.js").Fault} [fault]
  * @property {string} status
  * @property {string[]} remaining the only calls that a new host may make for this turn
  */
+
+/** @type {Omit<Situation, "tools">} */
+const openSecondRun = {
+  isSecondRun: true,
+  fault: { at: "reply", fault: "hang" },
+  status: "running",
+  remaining: ["model"],
+};
+
+/** @type {Omit<Situation, "tools">} */
+const failedSecondRun = { ...openSecondRun, fault: { at: "reply", fault: "fail" }, status: "failed" };
 
 /** @type {Record<string, Situation>} */
 const situations = {
@@ -48,11 +64,31 @@ const situations = {
     status: "failed",
     remaining: ["model"],
   },
+  "open-retry": { tools: "charge", ...openSecondRun },
+  "failed-retry": { tools: "charge", ...failedSecondRun },
+  "open-second-approval": { tools: "refund", approved: true, ...openSecondRun },
+  "failed-second-approval": { tools: "refund", approved: true, ...failedSecondRun },
+  "held-result": {
+    agents: ["ai-sdk-hook", "python-transport-hook", "langgraph-hook"],
+    tools: "charge",
+    fault: { at: "hook", fault: "hang" },
+    status: "running",
+    remaining: ["model"],
+  },
+  "list-with-a-file": {
+    agents: ["pydantic-ai"], // it keeps its history in a private list
+    hasFile: true,
+    followsTurn: true,
+    tools: "charge",
+    fault: { at: "reply", fault: "hang" },
+    status: "running",
+    remaining: ["model"],
+  },
 };
 
 /** The thread of a chat is AGENT.SITUATION. */
-export const chatThreads = [...withOwnSteps, ...withAdapter].flatMap((agent) =>
-  Object.keys(situations).map((situation) => `${agent}.${situation}`),
+export const chatThreads = Object.entries(situations).flatMap(
+  ([situation, { agents = [...withOwnSteps, ...withAdapter] }]) => agents.map((agent) => `${agent}.${situation}`),
 );
 
 export class Chat {
@@ -77,17 +113,44 @@ export class Chat {
 
   /** Brings the chat into its situation, and returns the id of its last run. */
   async leaveUnfinished() {
-    const { tools, approved, fault, status } = this.situation;
-    if (fault) this.services.faults.set(this.thread, fault);
+    const { tools, approved, isSecondRun, fault, status } = this.situation;
+    this.#setFault(isSecondRun ? failedSecondRun.fault : fault);
     let runId = await this.#send(tools);
     if (approved) {
       await this.node.expectEnd(runId, "waiting");
       runId = await this.#approve();
     }
-    if (status === "running") await until(`the fault of ${this.thread}`, () => this.#calls.some(({ gave }) => !gave));
+    if (isSecondRun) {
+      await this.node.expectEnd(runId, "failed");
+      this.#setFault(fault);
+      runId = await this.#tryAgain(runId);
+    }
+    const hangs = () => this.#calls.filter(({ gave }) => !gave).length > (isSecondRun ? 1 : 0);
+    if (status === "running") await until(`the fault of ${this.thread}`, hangs);
     else await this.node.expectEnd(runId, status);
+    if (fault?.at === "hook") await this.#expectHeldResult(runId);
     return runId;
   }
+
+  /** @param {import("./services.js").Fault} [fault] */
+  #setFault(fault) {
+    if (fault) this.services.faults.set(this.thread, fault);
+  }
+
+  /** @param {string} runId whose tool must have its result in a step record, and not in the events */
+  async #expectHeldResult(runId) {
+    const result = String(this.#calls.find(({ name }) => name === "charge")?.gave);
+    const read = (/** @type {string} */ view) => this.node.text("GET", `/v1/runs/${runId}/${view}`);
+    const toolOutcome = /"step":"[^"]*(tool|execute):/;
+    await until(`the held result of ${this.thread}`, async () => toolOutcome.test(await read("records")));
+    assert.ok(!(await read("events")).includes(result), `readers of ${this.thread} have got the result`);
+  }
+
+  /** @type {(failedRunId: string) => Promise<string>} */
+  #tryAgain = async (failedRunId) =>
+    this.situation.approved
+      ? this.#approve()
+      : (await this.node.json("POST", `/v1/runs/${failedRunId}/retry`, {})).runId;
 
   /**
    * Finishes the last turn, adds another one, and checks the whole chat.
@@ -96,9 +159,9 @@ export class Chat {
    * @param {number} level of the release
    */
   async finish(runId, recorded, level) {
-    const { approved, status, remaining } = this.situation;
-    if (status === "waiting" || (status === "failed" && approved)) runId = await this.#approve();
-    else if (status === "failed") ({ runId } = await this.node.json("POST", `/v1/runs/${runId}/retry`, {}));
+    const { approved, isSecondRun, status, remaining } = this.situation;
+    if (status === "waiting") runId = await this.#approve();
+    else if (status === "failed") runId = await this.#tryAgain(runId);
     const { usage } = await this.node.expectEnd(runId, "completed");
 
     const [last, ...added] = this.#calls.slice(recorded - 1);
@@ -110,7 +173,7 @@ export class Chat {
       assert.deepEqual([added[0].key, added[0].got], [last.key, last.got], "the repeated call has its key and prompt");
     const hasStoredTokens = withAdapter.includes(this.agent) && !(this.agent === "langgraph" && level === 7);
     if (hasStoredTokens && status === "running") {
-      const replies = approved ? 1 : this.situation.tools.split(" ").length + 1;
+      const replies = approved || isSecondRun ? 1 : this.situation.tools.split(" ").length + 1;
       assert.equal(usage?.[0].inputTokens, replies * inputTokens, "the run counts the tokens of both hosts");
     }
 
@@ -122,10 +185,11 @@ export class Chat {
   async #checkConversation() {
     /** @type {string[]} */
     const expected = [];
-    for (const { name, got, gave } of this.#calls) {
+    const sentFiles = this.situation.hasFile && [`data:application/pdf;base64,${pdf}`];
+    for (const { name, got, files, gave } of this.#calls) {
       const userMark = got.findLast((mark) => mark.startsWith("user"));
       if (userMark && !expected.includes(userMark)) expected.push(userMark);
-      if (name === "model") assert.deepEqual(got, expected, "the prompt");
+      if (name === "model") assert.deepEqual([got, files], [expected, sentFiles], "the prompt");
       if (gave || name === "email") expected.push(gave ?? "host_lost");
     }
     const { messages } = await this.node.get(`/v1/threads/${this.thread}`);
@@ -140,7 +204,10 @@ export class Chat {
   /** @param {string} tools */
   #send(tools) {
     const mark = newMark("user");
-    return this.#ask({ messages: [{ id: mark.slice(-6), role: "user", content: `${mark} ${this.thread} ${tools}` }] });
+    const text = `${mark} ${this.thread} ${tools}`;
+    const file = { type: "document", source: { type: "data", mimeType: "application/pdf", value: pdf } };
+    const content = this.situation.hasFile && this.#calls.length === 0 ? [{ type: "text", text }, file] : text;
+    return this.#ask({ messages: [{ id: mark.slice(-6), role: "user", content }] });
   }
 
   async #approve() {

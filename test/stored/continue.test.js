@@ -9,6 +9,7 @@ import { Job } from "./jobs.js";
 import { Services } from "./services.js";
 import { finishSession } from "./sessions.js";
 import { firstWithArchive, isNarrow, lastLevel, levels, open } from "./stored-data.js";
+import { Workflow } from "./workflows.js";
 
 const built = mkdtempSync(join(tmpdir(), "runlog-stored-"));
 after(() => rmSync(built, { recursive: true }));
@@ -32,6 +33,10 @@ async function continueAll(t, level, source) {
       t.test(thread, () => new Chat(node, services, thread).finish(runId, recorded(thread), level)),
     ),
     ...expected.jobs.map((thread) => t.test(thread, () => new Job(node, services, thread).finish(recorded(thread)))),
+    // Only the data from level 19 on has workflows.
+    ...Object.entries(expected.workflows ?? {}).map(([thread, runId]) =>
+      t.test(thread, () => new Workflow(node, services, thread).finish(runId, recorded(thread))),
+    ),
     t.test("runlog host", () => finishSession(node, programs.codingAgent, dir, expected.session)),
   ]);
   await hosts.kill();

@@ -84,8 +84,6 @@ async function unpackCluster(t, level) {
   }
 }
 
-const floor = 18;
-
 for (const level of isNarrow ? [7] : [7, 17]) {
   test(`level ${level}: three nodes, of which one is behind`, async (t) => {
     const { nodes, expected } = await unpackCluster(t, level);
@@ -102,10 +100,10 @@ for (const level of isNarrow ? [7] : [7, 17]) {
     const { nodes, expected } = await unpackCluster(t, level);
     const [first, down, behind] = nodes;
     await Promise.all([first.start(), behind.start()]);
-    await behind.reachLevel(floor);
+    await behind.reachLevel(lastLevel);
     await checkLast(behind);
     await checkAll(behind, expected, level);
-    assert.equal((await first.get("/v1/cluster")).level, floor);
+    assert.equal((await first.get("/v1/cluster")).level, lastLevel);
 
     await down.start();
     await down.reachLevel(packageLevel);

@@ -16,6 +16,7 @@ import { readResponses } from "./responses.js";
 import { Services } from "./services.js";
 import { leaveSessionUnfinished } from "./sessions.js";
 import { fileOf, lastLevel } from "./stored-data.js";
+import { Workflow, workflowThreads } from "./workflows.js";
 
 /** @typedef {import("./nodes.js").Node} Node */
 
@@ -72,10 +73,14 @@ async function write(node, programs, dir) {
   const jobs = jobThreads.map((thread) => new Job(node, services, thread));
   /** @type {Record<string, string>} the last run of each chat */
   const lastRuns = {};
+  /** @type {Record<string, string>} the last run of each workflow */
+  const workflows = {};
   try {
     await Promise.all(chats.filter((chat) => chat.situation.followsTurn).map((chat) => chat.turn()));
     await node.archiveEndedRuns();
     await Promise.all(chats.map(async (chat) => (lastRuns[chat.thread] = await chat.leaveUnfinished())));
+    for (const thread of workflowThreads)
+      workflows[thread] = await new Workflow(node, services, thread).leaveUnfinished();
     await Promise.all(jobs.map((job) => job.leaveUnfinished()));
   } finally {
     await hosts.kill();
@@ -90,7 +95,7 @@ async function write(node, programs, dir) {
   const keys = await content.writeKeys(node);
   const repeatable = await content.sendRepeatable(node);
   await settle(node);
-  return { calls: services.calls, lastRuns, jobs: jobThreads, session, keys, repeatable };
+  return { calls: services.calls, lastRuns, jobs: jobThreads, workflows, session, keys, repeatable };
 }
 
 /** @typedef {Awaited<ReturnType<typeof write>>} Notes */

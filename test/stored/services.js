@@ -10,10 +10,13 @@ import { json } from "node:stream/consumers";
  * @property {string} thread
  * @property {string} name of a tool, or "model"
  * @property {string[]} got the marks in the prompt, or in the tool's input
+ * @property {string[]} [files] the data URLs in the prompt
  * @property {string} [key] of a tool's step
  * @property {string} [gave] the mark in the reply or the result. A call that hangs or fails has none
  *
- * @typedef {{ at: string, fault: "hang" | "fail" }} Fault `at` is a tool, or "reply" for the last model call of a turn
+ * @typedef {object} Fault
+ * @property {string} at a tool, "hook", or "reply" for the last model call of a turn
+ * @property {"hang" | "fail"} fault
  */
 
 /**
@@ -27,7 +30,11 @@ export const newMark = (name) => `${name}~${randomBytes(3).toString("hex")}`;
  * @param {unknown} value
  * @returns {string[]}
  */
-export const marksIn = (value) => JSON.stringify(value ?? "").match(/[a-z]+~[0-9a-f]{6}|host_lost/g) ?? [];
+export function marksIn(value) {
+  const text = JSON.stringify(value ?? "");
+  const isCutOff = text.includes("host_lost") || text.includes("It may have taken effect"); // Pydantic AI has no code
+  return [...(text.match(/[a-z]+~[0-9a-f]{6}/g) ?? []), ...(isCutOff ? ["host_lost"] : [])];
+}
 
 /** The input tokens of each model call. */
 export const inputTokens = 10;
@@ -41,6 +48,7 @@ export class Services {
   #server = createServer(async (request, response) => {
     const body = await json(request);
     if (request.url === "/tools") this.#tool(/** @type {any} */ (body), response);
+    else if (request.url === "/hooks") this.#hook(/** @type {any} */ (body), response);
     else this.#model(/** @type {any} */ (body), response);
   });
 
@@ -62,10 +70,21 @@ export class Services {
    * @param {import("node:http").ServerResponse} response
    */
   #tool({ thread, name, key, input }, response) {
-    const hangs = this.faults.get(thread)?.at === name;
-    const gave = hangs ? undefined : newMark(name);
+    const { at, fault } = this.faults.get(thread) ?? {};
+    const gave = at === name ? undefined : newMark(name);
     this.calls.push({ thread, name, key, got: marksIn(input), gave });
     if (gave) response.end(gave);
+    else if (fault === "fail") response.writeHead(500).end();
+  }
+
+  /**
+   * A new host calls the hooks again, so only a hook that hangs is noted.
+   * @param {{ thread: string }} request
+   * @param {import("node:http").ServerResponse} response
+   */
+  #hook({ thread }, response) {
+    if (this.faults.get(thread)?.at === "hook") this.calls.push({ thread, name: "hook", got: [] });
+    else response.end();
   }
 
   /**
@@ -85,7 +104,8 @@ export class Services {
     const outcome = at === "reply" && !tool ? fault : "reply";
     const mark = newMark("reply");
     const got = messages.flatMap(({ content }) => marksIn(content));
-    this.calls.push({ thread, name: "model", got, gave: outcome === "reply" ? mark : undefined });
+    const files = JSON.stringify(messages).match(/data:[^"]+/g) ?? undefined;
+    this.calls.push({ thread, name: "model", got, files, gave: outcome === "reply" ? mark : undefined });
 
     if (outcome === "fail") {
       response.writeHead(400, { "Content-Type": "application/json" });

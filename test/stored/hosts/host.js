@@ -22,8 +22,14 @@ const provider = { baseURL: `${services}/v1`, apiKey: "none" };
 /** @type {(name: string, thread: string, step: { key: string }, input?: unknown) => Promise<string>} */
 async function callTool(name, thread, { key }, input) {
   const body = JSON.stringify({ name, thread, key, input });
-  return (await fetch(`${services}/tools`, { method: "POST", body })).text();
+  const response = await fetch(`${services}/tools`, { method: "POST", body });
+  if (!response.ok) throw new Error(`${name} is out of order`);
+  return response.text();
 }
+
+/** @type {(thread: string) => Promise<void>} It stands for code that can mask the result of a tool. */
+const callHook = async (thread) =>
+  void (await fetch(`${services}/hooks`, { method: "POST", body: JSON.stringify({ thread }) }));
 
 /** @type {(run: Run) => string[]} An interrupt of these agents has the id of its call. */
 const approvedCalls = (run) => (run.input.resume ?? []).map((/** @type {any} */ { interruptId }) => interruptId);
@@ -75,8 +81,8 @@ async function withDurableFetch(run) {
   }
 }
 
-/** @param {Run} run */
-function withAiSdk(run) {
+/** @type {(run: Run, hooks?: object) => Promise<unknown>} */
+function withAiSdk(run, hooks) {
   const tools = toolNames.map((name) => [
     name,
     tool({
@@ -90,6 +96,7 @@ function withAiSdk(run) {
     tools: Object.fromEntries(tools),
     stopWhen: stepCountIs(10),
     noRepeat: ["email"],
+    ...hooks,
   });
 }
 
@@ -123,6 +130,46 @@ async function job(run) {
 /** @param {Run} run */
 const child = (run) => run.step("label", (step) => callTool("label", run.input.thread, step));
 
+const fruits = ["apple", "pear", "plum"];
+
+/** @type {(run: Run, input: unknown) => Promise<string>} */
+const ship = (run, input) => run.step("ship", (step) => callTool("ship", run.threadId, step, input));
+
+/** @type {(run: Run, fruit: string) => Promise<string>} */
+const pack = (run, fruit) => run.step("pack", (step) => callTool(fruit, run.threadId, step));
+
+/** @param {Run} run */
+async function loop(run) {
+  const parcels = [];
+  for (const fruit of fruits) parcels.push(await pack(run, fruit));
+  await ship(run, parcels);
+}
+
+/** @param {Run} run */
+async function parallel(run) {
+  await ship(run, await Promise.all(fruits.map((fruit) => pack(run, fruit))));
+}
+
+/** @param {Run} run */
+async function refund(run) {
+  if (!run.input.resume) return run.interrupt("ok", { reason: "approval" });
+  await ship(run, await run.step("pay", (step) => callTool("pay", run.threadId, step)));
+}
+
+/**
+ * The first turn saves a file that ends with a mark, and the second one ships it.
+ * @param {Run} run
+ */
+async function withPrivateList(run) {
+  const files = await run.recall("files");
+  const [file] = /** @type {Array<{ url: string }>} */ (files.items);
+  if (file) return void (await ship(run, await (await fetch(file.url)).text()));
+  await run.step("scan", async (step) => {
+    const content = `%PDF-1.7\n${" ".repeat(50_000)}${await callTool("scan", run.threadId, step)}`;
+    files.save([{ url: `data:application/pdf;base64,${btoa(content)}` }]);
+  });
+}
+
 /**
  * An agent without steps. A new host sends all its events again, and the log takes those that it lacks.
  * @param {Run} run
@@ -138,9 +185,14 @@ const log = runlog([node], { holder: `js-${process.pid}`, leaseMs: 3000, takeove
 const agents = {
   "js-steps": withSteps,
   "js-fetch": withDurableFetch,
-  "ai-sdk": withAiSdk,
+  "ai-sdk": (/** @type {Run} */ run) => withAiSdk(run),
+  "ai-sdk-hook": (/** @type {Run} */ run) => withAiSdk(run, { onToolExecutionEnd: () => callHook(run.threadId) }),
   tanstack: withTanstack,
   "js-job": job,
+  "js-loop": loop,
+  "js-parallel": parallel,
+  "js-refund": refund,
+  "js-list": withPrivateList,
   "js-events": withEvents,
 };
 await Promise.all([

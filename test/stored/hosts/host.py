@@ -6,23 +6,28 @@ python host.py NODE SERVICES
 # ruff: noqa: D101, D102, D103
 
 import asyncio
+import base64
 import os
 import sys
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 import agents
 import httpx
+import pydantic_ai
 from langchain.agents import create_agent
-from langchain.agents.middleware import wrap_tool_call
+from langchain.agents.middleware import AgentState, before_model, wrap_tool_call
 from langchain_core.tools import BaseTool, tool
 from langchain_openai import ChatOpenAI
 from langgraph.types import interrupt
 from openai import AsyncOpenAI
+from pydantic_ai.models.openai import OpenAIChatModel
+from pydantic_ai.providers.openai import OpenAIProvider
 
 import runlog
 import runlog.langgraph
 import runlog.openai_agents
+import runlog.pydantic_ai
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
 
 NODE, SERVICES = sys.argv[1:]
@@ -37,7 +42,12 @@ agents.set_tracing_disabled(True)
 async def call_tool(name: str, thread: str, input: Any = None) -> str:
     step = runlog.current_step()
     request = {"name": name, "thread": thread, "key": step and step.key, "input": input}
-    return (await services.post("/tools", json=request)).text
+    return (await services.post("/tools", json=request)).raise_for_status().text
+
+
+async def call_hook(thread: str) -> None:
+    """Stands for code that can mask the result of a tool."""
+    await services.post("/hooks", json={"thread": thread})
 
 
 def approved_calls(run: runlog.Run) -> list[str]:
@@ -110,6 +120,27 @@ async def with_transport(run: runlog.Run) -> None:
         messages += [reply.model_dump(exclude_none=True), result]
 
 
+async def with_transport_and_hook(run: runlog.Run) -> None:
+    """The tool gets no id, so readers get its result only with the next request."""
+    http_client: Any = httpx.AsyncClient(transport=transport_for(run, to_services))
+    durable = openai.with_options(base_url="http://model.invalid/v1", http_client=http_client)
+
+    @durable_tool
+    async def charge(thread: str) -> str:
+        return await call_tool("charge", thread)
+
+    messages = (await history_for(run, "openai"))["messages"]
+    while True:
+        async with durable.chat.completions.stream(model="script", messages=messages) as stream:
+            reply = (await stream.get_final_completion()).choices[0].message
+        if not reply.tool_calls:
+            return
+        content = await bind_to_run(charge, run)(thread=run.thread_id)
+        await call_hook(run.thread_id)
+        result = {"role": "tool", "tool_call_id": reply.tool_calls[0].id, "content": content}
+        messages += [reply.model_dump(exclude_none=True), result]
+
+
 def graph_tool(name: str) -> BaseTool:
     @tool(name, description=name)
     async def call(thread: str) -> str:
@@ -131,6 +162,24 @@ async def with_langgraph(run: runlog.Run) -> None:
     await runlog.langgraph.invoke(run, graph)
 
 
+@before_model
+async def graph_hook(state: AgentState[Any], _: object) -> None:
+    call, last = state["messages"][-2:-1], state["messages"][-1]
+    if last.type == "tool":
+        await call_hook(cast("Any", call[0]).tool_calls[0]["args"]["thread"])
+
+
+graph_with_hook = create_agent(
+    ChatOpenAI(model="script", **PROVIDER),
+    [graph_tool("charge")],
+    middleware=[graph_hook, wrap_tool_call(runlog.langgraph.durable_tools())],
+)
+
+
+async def with_langgraph_and_hook(run: runlog.Run) -> None:
+    await runlog.langgraph.invoke(run, graph_with_hook)
+
+
 def agents_tool(name: str) -> agents.Tool:
     @agents.function_tool(name_override=name, needs_approval=name == "refund")
     async def call(thread: str) -> str:
@@ -148,6 +197,25 @@ assistant = agents.Agent(
 
 async def with_openai_agents(run: runlog.Run) -> None:
     await runlog.openai_agents.invoke(run, assistant, no_repeat=["email"])
+
+
+def pydantic_tool(name: str) -> pydantic_ai.Tool[Any]:
+    async def call(thread: str) -> str:
+        return await call_tool(name, thread)
+
+    return pydantic_ai.Tool(call, name=name, requires_approval=name == "refund")
+
+
+pydantic_agent = pydantic_ai.Agent(
+    OpenAIChatModel("script", provider=OpenAIProvider(openai_client=openai)),
+    output_type=[str, pydantic_ai.DeferredToolRequests],
+    tools=[pydantic_tool(name) for name in TOOL_NAMES],
+    capabilities=[runlog.pydantic_ai.RunlogDurability()],
+)
+
+
+async def with_pydantic_ai(run: runlog.Run) -> None:
+    await runlog.pydantic_ai.invoke(run, pydantic_agent, no_repeat=["email"])
 
 
 @dataclass
@@ -183,12 +251,58 @@ async def child(run: runlog.Run) -> str:
     return await run.step("label", lambda _: call_tool("label", run.input["thread"]))
 
 
+FRUITS = ["apple", "pear", "plum"]
+
+
+async def ship(run: runlog.Run, input: Any) -> None:
+    await run.step("ship", lambda _: call_tool("ship", run.thread_id, input))
+
+
+async def pack_fruit(run: runlog.Run, fruit: str) -> str:
+    return await run.step("pack", lambda _: call_tool(fruit, run.thread_id))
+
+
+async def loop(run: runlog.Run) -> None:
+    await ship(run, [await pack_fruit(run, fruit) for fruit in FRUITS])
+
+
+async def parallel(run: runlog.Run) -> None:
+    await ship(run, await asyncio.gather(*(pack_fruit(run, fruit) for fruit in FRUITS)))
+
+
+async def refund(run: runlog.Run) -> None:
+    if "resume" not in run.input:
+        return run.interrupt("ok", reason="approval")
+    await ship(run, await run.step("pay", lambda _: call_tool("pay", run.thread_id)))
+
+
+async def with_private_list(run: runlog.Run) -> None:
+    """The first turn saves a file that ends with a mark, and the second one ships it."""
+    files = await run.recall("files")
+
+    async def scan(_: runlog.Step) -> None:
+        content = f"%PDF-1.7\n{' ' * 50_000}{await call_tool('scan', run.thread_id)}"
+        files.save([{"mimeType": "application/pdf", "data": base64.b64encode(content.encode()).decode()}])
+
+    if files.items:
+        await ship(run, base64.b64decode(files.items[0]["data"]).decode())
+    else:
+        await run.step("scan", scan)
+
+
 AGENTS = {
     "python-steps": with_steps,
     "python-transport": with_transport,
     "langgraph": with_langgraph,
     "openai-agents": with_openai_agents,
+    "pydantic-ai": with_pydantic_ai,
+    "python-transport-hook": with_transport_and_hook,
+    "langgraph-hook": with_langgraph_and_hook,
     "python-job": job,
+    "python-loop": loop,
+    "python-parallel": parallel,
+    "python-refund": refund,
+    "python-list": with_private_list,
 }
 
 

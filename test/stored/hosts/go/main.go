@@ -23,6 +23,8 @@ func main() {
 	}
 	go serve(steps.Host{Prefix: "go-steps."}, chat)
 	go serve(steps.Host{Prefix: "go-job."}, job)
+	go serve(steps.Host{Prefix: "go-loop."}, loop)
+	go serve(steps.Host{Prefix: "go-refund."}, refund)
 	go serve(steps.Host{Agent: "go-child"}, child)
 	log.Fatal(<-ended)
 }
