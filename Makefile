@@ -29,8 +29,8 @@ build: ## build bin/runlog
 check: ## linters and tests for what has changed (BASE=main)
 	@scripts/check.sh $(BASE)
 
-test: ## the first tier: the quick tests
-	$(COMPILE_FASTER) go test ./...
+test: ## the first tier: the quick tests (PACKAGES=./fsm)
+	$(COMPILE_FASTER) go test $(or $(PACKAGES),./...)
 
 lint: ## all formatters, linters and type checkers (CHECKS="vet js")
 	.ci/lint $(CHECKS)

@@ -15,10 +15,20 @@ import (
 // If calls share an id, the transcript and the tool history still say what the chat did.
 func TestSmallChats(t *testing.T) {
 	t.Parallel()
-	eachSmallChat(t, func(plan chatPlan) error {
-		runs := playChat(plan, KindTranscript)
-		return cmp.Or(checkChat(runs, KindTranscript), checkRunsAlone(runs))
-	})
+	eachSmallChat(t, isQuick, checkSmallChat)
+}
+
+func TestMoreSmallChats(t *testing.T) {
+	tier.Large(t)
+	t.Parallel()
+	eachSmallChat(t, func(calls int, style resultStyle) bool { return !isQuick(calls, style) }, checkSmallChat)
+}
+
+func isQuick(calls int, style resultStyle) bool { return calls < 3 && style == ownID }
+
+func checkSmallChat(plan chatPlan) error {
+	runs := playChat(plan, KindTranscript)
+	return cmp.Or(checkChat(runs, KindTranscript), checkRunsAlone(runs))
 }
 
 // The inputs of a stored chat have the ids that its client has read at that time. If the chat was right then, it stays right.
@@ -26,7 +36,7 @@ func TestStoredSmallChats(t *testing.T) {
 	tier.Large(t)
 	tier.Broad(t)
 	t.Parallel()
-	eachSmallChat(t, func(plan chatPlan) error {
+	eachSmallChat(t, func(int, resultStyle) bool { return true }, func(plan chatPlan) error {
 		runs := playChat(plan, KindLevel18Transcript)
 		if checkChat(runs, KindLevel18Transcript) != nil {
 			return nil
@@ -35,15 +45,15 @@ func TestStoredSmallChats(t *testing.T) {
 	})
 }
 
-// eachSmallChat checks all chats with up to three calls. All of them together take minutes, so the lower tiers leave
-// out the third call, or the results without their own ids.
-func eachSmallChat(t *testing.T, check func(chatPlan) error) {
+// eachSmallChat checks the chosen chats with up to three calls. All of them together take minutes, so a narrow run leaves
+// out those that have a third call and results without their own ids.
+func eachSmallChat(t *testing.T, isChosen func(calls int, style resultStyle) bool, check func(chatPlan) error) {
 	for _, style := range resultStyles {
 		for calls := 1; calls <= 3; calls++ {
+			if !isChosen(calls, style) {
+				continue
+			}
 			t.Run(fmt.Sprintf("%s/%d calls", style, calls), func(t *testing.T) {
-				if calls == 3 || style != ownID {
-					tier.Large(t)
-				}
 				if calls == 3 && style != ownID {
 					tier.Broad(t)
 				}

@@ -161,7 +161,7 @@ plan_file() {
   gateway/ui/*) plan_javascript "$1" page ;;
   examples/recipes/*.js) plan_javascript "$1" models ;;
   js/* | package*.json | examples/research/*) plan_javascript "$1" js ;;
-  .ci/run | scripts/suites.sh | scripts/check.sh)
+  .ci/run | scripts/suites.sh | scripts/inputs.sh | scripts/go-tests.sh | scripts/check.sh)
     plan .ci/lint scripts
     plan test_go test/arch
     ;;

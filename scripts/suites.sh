@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The steps of .ci/run, which include the suites of test/run. To add a suite, add its row here.
+# The steps of .ci/run, which include the suites of test/run. To add a suite, add its row here, and its files to inputs.sh.
 #
 #   scripts/suites.sh                      prints the steps of .ci/run all. With RUNLOG_BREADTH=narrow, those of .ci/run
 #   scripts/suites.sh group busy           prints those of a group. The end of .ci/run says when each group runs
@@ -12,32 +12,37 @@ set -euo pipefail
 # with a dash runs only in `all`. The budget of .ci/run is full, so a new suite takes its minutes from another, or gets a dash.
 table() {
   cat <<'TABLE'
-# step       group    run   all   kind         needs
-install      first    1.5   4     own
-lint         first    3     4     own
-quickstart   first    0.5   0.5   own
-tests        first    2     2     own
-race         first    5.5   14    own
-go           first    10    12    own
-host         waiting  1     1     conformance
-python       waiting  11    31    own
-go-chat      waiting  -     1     conformance
-agui         busy     2.5   2.5   conformance
-export       busy     0.5   0.5   conformance
-openapi      busy     -     1     conformance
-js           busy     6     14    conformance
-models       busy     -     5.5   conformance
-steps        busy     4     9     conformance
-stored       last     1.5   4     conformance
-durable      last     2     2     conformance
-tanstack     last     0.5   0.5   conformance
-archive      last     1     1     conformance
-page         last     4.5   4.5   conformance  chromium
-browser      last     -     5     conformance  chromium
-proxies      last     -     2     conformance  apt-get
-apps         last     -     8     conformance  chromium
-copilotkit   last     -     2     conformance  chromium
-agents       last     -     3     conformance  ip namespaces
+# step         group    run   all   kind         needs
+install        first    1.5   4     own
+lint           first    3     4     own
+quickstart     first    0.5   0.5   own
+tests          first    2     2     own
+race           first    4     10    own
+gateway        first    2     4     own
+go             first    7     9     own
+host           waiting  1     1     conformance
+python         waiting  6     12    own
+python-models  waiting  1     4     own
+langgraph      waiting  2     9     own
+openai-agents  waiting  1     4     own
+pydantic-ai    waiting  1     2     own
+go-chat        waiting  -     1     conformance
+agui           busy     2.5   2.5   conformance
+export         busy     0.5   0.5   conformance
+openapi        busy     -     1     conformance
+js             busy     6     14    conformance
+models         busy     -     5.5   conformance
+steps          busy     4     9     conformance
+stored         last     1.5   4     conformance
+durable        last     2     2     conformance
+tanstack       last     0.5   0.5   conformance
+archive        last     1     1     conformance
+page           last     4.5   4.5   conformance  chromium
+browser        last     -     5     conformance  chromium
+proxies        last     -     2     conformance  apt-get
+apps           last     -     8     conformance  chromium
+copilotkit     last     -     2     conformance  chromium
+agents         last     -     3     conformance  ip namespaces
 TABLE
 }
 

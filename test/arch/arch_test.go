@@ -98,7 +98,7 @@ var parts = map[string][]string{
 	"fsm/internal/state":       {"event", "event/childrun", "event/command", "event/grammar", "event/interrupts", "event/retries", "fsm/badgerdb", "fsm/stored", "internal/memory"},
 	"fsm/internal/rules":       {"event", "event/childrun", "event/command", "event/grammar", "event/interrupts", "event/retries", "event/scan", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "event/childrun", "event/command", "event/interrupts", "event/reads", "projection", "projection/spending", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
-	"fsm/internal/project":     {"event", "event/childrun", "event/command", "event/grammar", "event/interrupts", "event/reads", "event/retries", "projection", "projection/continuation", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
+	"fsm/internal/project":     {"event", "event/childrun", "event/grammar", "event/interrupts", "event/reads", "event/retries", "projection", "projection/continuation", "projection/privatelist", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
 	"fsm/internal/search":      {"event", "event/childrun", "event/command", "event/imports", "event/reads", "projection", "projection/spending", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory", "internal/modelcall", "internal/prices", "internal/timetable"},
 	"fsm/internal/machinetest": {"event", "event/command", "fsm", "fsm/internal/state"},
 

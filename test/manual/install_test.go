@@ -1,6 +1,6 @@
 //go:build e2e
 
-package crash
+package manual
 
 import (
 	"os"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/runlog/runlog/internal/test/localnode"
 	"github.com/runlog/runlog/internal/test/release"
 	"github.com/runlog/runlog/internal/version"
 )
@@ -22,8 +23,8 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g, project := prepareGroup(t, t.TempDir(), 1), t.TempDir()
-	node := g.Nodes[0]
+	cluster, project := localnode.NewCluster(t, t.TempDir(), 1), t.TempDir()
+	node := cluster.Nodes[0]
 	sh := func(script string) string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "sh", "-ec", strings.ReplaceAll(script, "http://127.0.0.1:4437", node.URL()))
@@ -44,17 +45,23 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 	}
 
 	node.Binary = release.LastBinary(t)
-	g.Start()
+	cluster.Start()
 	sh(`tested=$("$SOURCE/python/environment" newest)
 		"$tested/bin/python" -m venv env
 		(cd env/lib/*/site-packages; echo "$tested"/lib/*/site-packages >tested.pth) # for httpx
 		echo {} >package.json`)
 	sh(installAsIn(release.Source(t, release.LastCommit(t), "js/README.md", "python/README.md")) + application)
-	upgrade(g, node)
+	node.Stop()
+	node.Binary = ""
+	cluster.Restart(node)
 	sh(application)
 	sh(installAsIn(source) + application + hasNewCode)
 
-	v := clusterOf(g).Nodes[0].Version
+	status, err := cluster.Client.Cluster(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := status.Nodes[0].Version
 	got := sh(`node -p 'require("./node_modules/@runlog/client/package.json").version'
 		python -c 'import importlib.metadata as m; print(m.version("runlog-client"))'`)
 	if got != version.NPM(v)+"\n"+version.Python(v)+"\n" {

@@ -73,7 +73,7 @@ func TestLength(t *testing.T) {
 	if words > maxWords {
 		t.Errorf("the written manual has %d words, want at most %d", words, maxWords)
 	}
-	for _, framework := range strings.Fields("ai-sdk tanstack-ai copilotkit langgraph pydantic-ai adk openai-agents") {
+	for framework := range strings.FieldsSeq("ai-sdk tanstack-ai copilotkit langgraph pydantic-ai adk openai-agents") {
 		if words := len(strings.Fields(page(t, "howto/"+framework+".md"))); words > maxWordsOfAFramework {
 			t.Errorf("howto/%s.md has %d words, want at most %d", framework, words, maxWordsOfAFramework)
 		}

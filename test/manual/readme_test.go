@@ -26,7 +26,6 @@ func TestReadmeCurlLines(t *testing.T) {
 	if !ok {
 		t.Fatalf("the lines do not begin with %q", build)
 	}
-	t.Cleanup(localnode.Discard)
 	port, err := freeport.Take(6)
 	if err != nil {
 		t.Fatal(err)
