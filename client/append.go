@@ -108,7 +108,7 @@ func (c *Client) findEarlierWrite(ctx context.Context, b event.Batch, err error)
 	if b.Expect == nil || !errors.Is(err, ErrOutcomeUnknown) || !errors.As(err, &refusal) {
 		return Appended{}, false
 	}
-	page, err := c.Events(ctx, b.Run, EventsQuery{From: *b.Expect, Limit: len(b.Events), Read: Read{Linearizable: true}})
+	page, err := c.Events(ctx, b.Run, EventsQuery{From: *b.Expect, Limit: len(b.Events), Linearizable: true})
 	if err != nil || len(page.Records) != len(b.Events) {
 		return Appended{}, false
 	}

@@ -27,7 +27,7 @@ const pageBytes = 1 << 20
 
 // refresh reads the current tail of the run.
 func (l *storedRun) refresh(ctx context.Context) error {
-	run, err := l.c.Run(ctx, l.id, View{Read: Read{Linearizable: true}})
+	run, err := l.c.Run(ctx, l.id, View{Linearizable: true})
 	if errors.Is(err, event.ErrRunNotFound) {
 		return nil // the first append creates the run or is rejected
 	}
@@ -48,7 +48,7 @@ func (l *storedRun) Record(ctx context.Context, at event.Offset) (event.Record, 
 	if at >= l.run.Tail {
 		return event.Record{}, false, nil
 	}
-	page, err := l.c.Events(ctx, l.id, EventsQuery{From: at, Limit: l.limit, Read: Read{MinOffset: l.run.Tail}})
+	page, err := l.c.Events(ctx, l.id, EventsQuery{From: at, Limit: l.limit, MinOffset: l.run.Tail})
 	if err != nil {
 		return event.Record{}, false, err
 	}

@@ -95,8 +95,7 @@ func ExampleHandle_Replay() {
 	}
 	defer h.Close()
 	result, err := h.Replay(ctx, client.FileSource(journal), nil)
-	var diverged *event.Diverged
-	if errors.As(err, &diverged) {
+	if diverged, ok := errors.AsType[*event.Diverged](err); ok {
 		fmt.Println("not the same run: offset", diverged.Offset, "field", diverged.Field)
 		return
 	}

@@ -59,8 +59,7 @@ func ExampleClient_Append_fenced() {
 		Epoch:  &epoch,
 		Events: []event.Event{{Raw: []byte(`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m1","delta":"I am still here"}`)}},
 	})
-	var fenced *event.Fenced
-	if errors.As(err, &fenced) {
+	if fenced, ok := errors.AsType[*event.Fenced](err); ok {
 		fmt.Println("somebody took over at epoch", fenced.CurrentEpoch)
 	}
 	// Output: somebody took over at epoch 2

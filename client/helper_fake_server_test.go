@@ -3,6 +3,7 @@ package client_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -71,9 +72,7 @@ func reply(status int, v any) http.HandlerFunc {
 // refuse responds with a problem that has this code.
 func refuse(status int, code string, fields map[string]any) http.HandlerFunc {
 	body := map[string]any{"type": "urn:runlog:problem:" + code, "title": code, "status": status, "code": code}
-	for k, v := range fields {
-		body[k] = v
-	}
+	maps.Copy(body, fields)
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(status)

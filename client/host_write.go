@@ -181,8 +181,7 @@ func (h *Handle) settle(ctx context.Context) error {
 // earlierWriteError converts an error of the earlier write to an error of the write after it. Nothing of the later write
 // was sent, whatever happened to the earlier one.
 func earlierWriteError(err error) error {
-	var refusal event.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[event.Refusal](err); ok {
 		return fmt.Errorf("the outcome of an earlier write must be known before the next write: %w", refusal)
 	}
 	return fmt.Errorf("%w: %v", ErrUnavailable, err) // %v, so that errors.Is does not find ErrOutcomeUnknown

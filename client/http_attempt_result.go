@@ -97,8 +97,7 @@ func classifyResponse(resp *http.Response) *failure {
 // classify decides from the status, and from err, whether the call may be retried.
 func classify(status int, err error) *failure {
 	f := &failure{err: err}
-	var refusal event.Refusal
-	if errors.As(f.err, &refusal) {
+	if _, ok := errors.AsType[event.Refusal](f.err); ok {
 		f.final = true
 		return f
 	}

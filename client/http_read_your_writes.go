@@ -1,6 +1,7 @@
 package client
 
 import (
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -54,8 +55,6 @@ func (o *ownWrites) query(r *call) url.Values {
 		return r.query
 	}
 	q := url.Values{"minToken": {w.token}}
-	for k, v := range r.query {
-		q[k] = v
-	}
+	maps.Copy(q, r.query)
 	return q
 }

@@ -34,7 +34,7 @@ func TestOwnWrites(t *testing.T) {
 		}
 	}
 	dead.Store(true)
-	for _, v := range []client.View{{}, {Read: client.Read{MinToken: "t9"}}, {Read: client.Read{Linearizable: true}}} {
+	for _, v := range []client.View{{}, {MinToken: "t9"}, {Linearizable: true}} {
 		if _, err := c.Run(t.Context(), "r", v); err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -40,9 +41,7 @@ func (s *servers) request(ctx context.Context, server uint32, r *call) (*http.Re
 
 // setHeaders sets the headers that do not depend on the body.
 func (s *servers) setHeaders(req *http.Request, r *call) {
-	for name, values := range r.header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, r.header)
 	if r.batch != nil {
 		setBatchHeaders(req.Header, r.batch)
 	}

@@ -49,7 +49,7 @@ func TestEvents(t *testing.T) {
 		}
 		io.WriteString(w, `{"events":[{"offset":3,"epoch":2,"time":99,"event":{"type":"RAW", "event": 12345678901234567890}}],"tail":4,"ended":true}`)
 	}))
-	page, err := c.Events(context.Background(), "r", client.EventsQuery{From: 3, Limit: 2, Read: client.Read{MinToken: "t", MinOffset: 5, Linearizable: true}})
+	page, err := c.Events(context.Background(), "r", client.EventsQuery{From: 3, Limit: 2, MinToken: "t", MinOffset: 5, Linearizable: true})
 	if err != nil || page.Tail != 4 || !page.Ended || len(page.Records) != 1 {
 		t.Fatalf("%+v, %v", page, err)
 	}

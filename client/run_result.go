@@ -83,7 +83,7 @@ func (c *Client) checkNotDropped(ctx context.Context, run event.Run) error {
 	if run.TerminalOffset == nil {
 		return nil
 	}
-	page, err := c.Events(ctx, run.RunID, EventsQuery{From: *run.TerminalOffset, Limit: 1, Read: Read{Linearizable: true}})
+	page, err := c.Events(ctx, run.RunID, EventsQuery{From: *run.TerminalOffset, Limit: 1, Linearizable: true})
 	if err != nil || len(page.Records) == 0 {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 // error is [event.ErrRunDeleted].
 func (c *threads) ThreadEvents(ctx context.Context, id event.ThreadID, after event.ThreadCursor) iter.Seq2[event.ThreadRecord, error] {
 	return func(yield func(event.ThreadRecord, error) bool) {
-		r := &threadRead{threadTail: threadTail{s: c.servers, thread: id, from: after, next: after}, yield: yield}
+		r := &threadRead{s: c.servers, thread: id, from: after, next: after, yield: yield}
 		if err := r.run(ctx, c); err != nil {
 			yield(event.ThreadRecord{}, fmt.Errorf("events of thread %s at %s: %w", id, r.next, explainCursor(err)))
 		}
@@ -62,7 +62,7 @@ func (r *threadRead) run(ctx context.Context, c *threads) (err error) {
 
 // threadEnd returns the cursor after the thread's last event. It asks for no messages.
 func (c *threads) threadEnd(ctx context.Context, id event.ThreadID) (event.ThreadCursor, error) {
-	t, err := c.Thread(ctx, id, ThreadQuery{Limit: 1, Messages: new(int), Read: Read{Linearizable: true}})
+	t, err := c.Thread(ctx, id, ThreadQuery{Limit: 1, Messages: new(int), Linearizable: true})
 	return t.Cursor, err
 }
 

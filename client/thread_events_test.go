@@ -14,7 +14,7 @@ import (
 
 // framesOf returns server-sent events for cursors. A cursor with ! is that of a terminal event, and : is a comment.
 func framesOf(cursors string) (frames string) {
-	for _, cursor := range strings.Fields(cursors) {
+	for cursor := range strings.FieldsSeq(cursors) {
 		switch id, terminal := strings.CutSuffix(cursor, "!"); {
 		case cursor == ":":
 			frames += ":\n\n"

@@ -125,7 +125,7 @@ func (t *threadTail) record(f *ssereader.Reader) (event.ThreadRecord, error) {
 			return event.ThreadRecord{}, fmt.Errorf("the server sent %s after %s", at, t.next)
 		}
 		t.next = at
-		return event.ThreadRecord{Cursor: at, Record: event.Record{Offset: at.Offset - 1, Raw: raw}}, nil
+		return event.ThreadRecord{Cursor: at, Offset: at.Offset - 1, Raw: raw}, nil
 	}
 }
 

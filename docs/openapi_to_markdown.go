@@ -137,13 +137,14 @@ func sharedParameters(shared *SharedRows) string {
 func (d *document) describe(op route, shared *SharedRows) string {
 	// own are the rows that only this route has. names are its shared parameters, without those that most routes have.
 	own, names := shared.Split(op.parameters)
-	text := fmt.Sprintf("### %s\n\n%s\n\n", Text(op.title), Text(op.Summary+" "+op.Description))
-	text += Table([]string{"parameter", "in", "type", "meaning"}, own)
+	var text strings.Builder
+	fmt.Fprintf(&text, "### %s\n\n%s\n\n", Text(op.title), Text(op.Summary+" "+op.Description))
+	text.WriteString(Table([]string{"parameter", "in", "type", "meaning"}, own))
 	if len(names) > 0 {
-		text += "[Shared parameters](#shared-parameters): " + strings.Join(names, ", ") + ".\n\n"
+		text.WriteString("[Shared parameters](#shared-parameters): " + strings.Join(names, ", ") + ".\n\n")
 	}
 	if len(op.RequestBody.Content) > 0 {
-		text += "**Body.** " + op.RequestBody.text()
+		text.WriteString("**Body.** " + op.RequestBody.text())
 	}
 	for _, status := range slices.Sorted(maps.Keys(op.Responses)) {
 		r := op.Responses[status]
@@ -151,10 +152,10 @@ func (d *document) describe(op route, shared *SharedRows) string {
 			r = d.Components.Responses[path.Base(r.Ref)]
 		}
 		if status != "default" { // a problem, on every route
-			text += "**" + status + ".** " + r.text()
+			text.WriteString("**" + status + ".** " + r.text())
 		}
 	}
-	return text
+	return text.String()
 }
 
 // text returns the description of a body or a response as Markdown, and then a table of fields for each content type. [Text]

@@ -88,9 +88,9 @@ func (s *validator) fields(v byteRange, list []objectField) []objectField {
 
 // findField returns the value of a field. If a name appears more than once, the last one counts, as in JSON.parse.
 func findField(list []objectField, name string) byteRange {
-	for i := len(list) - 1; i >= 0; i-- {
-		if string(list[i].name) == name {
-			return list[i].value
+	for _, l := range slices.Backward(list) {
+		if string(l.name) == name {
+			return l.value
 		}
 	}
 	return byteRange{}

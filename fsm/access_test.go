@@ -25,7 +25,7 @@ func TestRevokingRemovesWhatTheKeyCreated(t *testing.T) {
 		return &command.CreateKey{ID: id, Creator: creator, Public: command.PublicKey{id[0]}, Grants: []event.Grant{{May: []event.Verb{event.MayObserve}}}}
 	}
 	subscribe := func(id command.SubscriptionID, owner event.KeyID) command.Command {
-		return &command.OwnedSubscribe{Owner: owner, Subscribe: command.Subscribe{ID: id, Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}}}
+		return &command.OwnedSubscribe{Owner: owner, ID: id, Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}}
 	}
 	for _, c := range []command.Command{
 		create("a", ""), create("b", "a"), create("c", ""), subscribe("of-a", "a"), subscribe("of-b", "b"), subscribe("of-c", "c"),

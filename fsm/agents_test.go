@@ -17,8 +17,8 @@ func TestSettingsAndJobsAreStored(t *testing.T) {
 	jobs := []event.Job{{KeepWaiting: true}, {Priority: event.PriorityNormal}, {ScheduledAt: noon}, {KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 1}}
 	everywhere(t, func(m *machine) {
 		m.do(t, command.RaiseLevel{Level: command.LevelJobs}, command.PauseAgents{Paused: true},
-			command.SetAgent{AgentPatch: event.AgentPatch{Paused: new(true)}},
-			command.SetAgent{Agent: "a", AgentPatch: event.AgentPatch{Concurrency: new(300), KeepWaiting: new(true)}})
+			command.SetAgent{Paused: new(true)},
+			command.SetAgent{Agent: "a", Concurrency: new(300), KeepWaiting: new(true)})
 		for i, job := range jobs {
 			m.do(t, command.CreateRun{Run: event.RunID(fmt.Sprint(i)), Thread: "t", Started: new(ev(t, started)), Job: job})
 		}
@@ -47,7 +47,7 @@ func TestAgentsWithSettingsAreLimited(t *testing.T) {
 	defer m.close(t)
 	m.do(t, command.RaiseLevel{Level: command.LevelJobs})
 	set := func(n, concurrency int) event.Refusal {
-		return m.do(t, command.SetAgent{Agent: event.AgentName(fmt.Sprint(n)), AgentPatch: event.AgentPatch{Concurrency: &concurrency}})[0].Refusal
+		return m.do(t, command.SetAgent{Agent: event.AgentName(fmt.Sprint(n)), Concurrency: &concurrency})[0].Refusal
 	}
 	for n := range command.MaxAgents {
 		set(n, 1)
@@ -66,7 +66,7 @@ func TestAgentsWithSettingsAreLimited(t *testing.T) {
 func deadlockOfALimit(t tb) []command.Command {
 	begins, one, thread := new(ev(t, started)), event.Limit{Key: "k", Max: 1}, childrun.CallOf("k").Thread("t")
 	return []command.Command{
-		command.SetAgent{AgentPatch: event.AgentPatch{Concurrency: new(1)}},
+		command.SetAgent{Concurrency: new(1)},
 		command.CreateRun{Run: "keeper", Thread: "u", Started: begins, Limit: one, TakeoverMs: new(int64(1000))},
 		command.AcquireLease{Run: "keeper", Holder: "dead", LeaseMs: 1000},
 		command.ExpireLease{Run: "keeper", Epoch: 1, Tail: 1},
@@ -100,7 +100,7 @@ func TestLessorHearsOfANewLevel(t *testing.T) {
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
-	m.do(t, command.RaiseLevel{Level: command.LevelJobs}, command.SetAgent{AgentPatch: event.AgentPatch{Concurrency: new(1)}})
+	m.do(t, command.RaiseLevel{Level: command.LevelJobs}, command.SetAgent{Concurrency: new(1)})
 	var heard []command.LeaseView
 	m.OnLease(func(_ uint64, views []command.LeaseView) { heard = append(heard, views...) })
 	m.do(t, command.RaiseLevel{Level: command.LevelLifetimes})

@@ -13,8 +13,6 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 // TestAppendOrder: if there are several reasons to refuse an append, the result has the first one in the documented
 // order.
 func TestAppendOrder(t *testing.T) {
@@ -22,7 +20,7 @@ func TestAppendOrder(t *testing.T) {
 	m := open(t, t.TempDir())
 	defer m.close(t)
 	producer := func(epoch, seq uint64) *event.Producer { return &event.Producer{ID: "p", Epoch: epoch, Seq: seq} }
-	m.do(t, command.CreateRun{Run: "leased", Thread: "t", Holder: "h", LeaseMs: 1500, Started: ptr(ev(t, started))})
+	m.do(t, command.CreateRun{Run: "leased", Thread: "t", Holder: "h", LeaseMs: 1500, Started: new(ev(t, started))})
 	m.do(t, batch(t, "ended", started, `{"type":"RUN_ERROR","message":"m"}`))
 	first := batch(t, "open", started)
 	first.Producer, first.BodyHash = producer(1, 0), 7
@@ -291,8 +289,8 @@ func TestEndedAndDeletedInOneCut(t *testing.T) {
 func TestHeadStaysSmall(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", event.MaxIDBytes)
-	r := stored.Run{Head: stored.Head{ID: event.RunID(long), Thread: event.ThreadID(long), Parent: event.RunID(long), Holder: event.HolderID(long),
-		Status: event.StatusRunning, Lease: event.LeaseStateHeld, LogHead: stored.LogHead{Tail: event.MaxOffset, Chain: 1 << 63}, UpdatedAt: 1 << 50}}
+	r := stored.Run{ID: event.RunID(long), Thread: event.ThreadID(long), Parent: event.RunID(long), Holder: event.HolderID(long),
+		Status: event.StatusRunning, Lease: event.LeaseStateHeld, Tail: event.MaxOffset, Chain: 1 << 63, UpdatedAt: 1 << 50}
 	for i := range grammar.MaxOpenSpans {
 		r.Open = append(r.Open, grammar.Span{Seq: uint64(1_000_000 + 100*i)})
 	}
@@ -312,7 +310,7 @@ func TestRunsListing(t *testing.T) {
 	const n = 25
 	for i := range n {
 		thread := event.ThreadID(fmt.Sprint("t", i%2))
-		m.do(t, command.CreateRun{Run: event.RunID(fmt.Sprintf("r%02d", i)), Thread: thread, Started: ptr(ev(t, started))})
+		m.do(t, command.CreateRun{Run: event.RunID(fmt.Sprintf("r%02d", i)), Thread: thread, Started: new(ev(t, started))})
 		if i%3 == 0 {
 			m.do(t, batch(t, event.RunID(fmt.Sprintf("r%02d", i)), `{"type":"RUN_FINISHED"}`))
 		}

@@ -46,7 +46,7 @@ func checkArchiveLaw(t *rapid.T) {
 	defer func() { l.leader.close(t); l.follower.close(t); l.plain.close(t) }()
 	l.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
 	l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 0, 4).Draw(t, "before the archive")...)
-	l.doArchive(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	l.doArchive(t, command.SetArchive{Enabled: new(true), KeepLocalMs: new(int64(0))})
 	for range rapid.IntRange(4, 16).Draw(t, "steps") {
 		l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 1, 3).Draw(t, "commands")...)
 		l.step(t)
@@ -78,7 +78,7 @@ func genArchivedCommand(t *rapid.T) command.Command {
 	case 3:
 		return command.DeleteRun{Run: run}
 	case 4:
-		return command.PatchRun{Run: run, Patch: []byte(`{"a":1}`), Retain: &command.RetainPatch{Ms: ptr(int64(0))}}
+		return command.PatchRun{Run: run, Patch: []byte(`{"a":1}`), Retain: &command.RetainPatch{Ms: new(int64(0))}}
 	case 5:
 		return command.PurgeRun{Run: run}
 	case 6, 7:

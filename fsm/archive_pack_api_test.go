@@ -103,7 +103,7 @@ func archiving(t *testing.T) (*machine, *packsInMemory) {
 	packs := newPacksInMemory()
 	m := openWith(t, "", packs)
 	t.Cleanup(func() { m.close(t) })
-	m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.SetArchive{Enabled: new(true), KeepLocalMs: new(int64(0))})
 	return m, packs
 }
 
@@ -252,7 +252,7 @@ func TestCopiesAreDroppedAfterTheirTimeAndACheck(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	m, packs := archiving(t)
-	m.do(t, command.SetArchive{KeepLocalMs: ptr(int64(5000))})
+	m.do(t, command.SetArchive{KeepLocalMs: new(int64(5000))})
 	m.do(t, batch(t, "r", `{"type":"RUN_STARTED","threadId":"t"}`))
 	for i := range 3 { // more used ids than one step removes
 		var raws []string
@@ -291,11 +291,11 @@ func TestCopiesAreDroppedAfterTheirTimeAndACheck(t *testing.T) {
 			t.Errorf("the next drop after %v: %v, %v", now, next, err)
 		}
 	}
-	m.do(t, command.SetArchive{Enabled: ptr(false)})
+	m.do(t, command.SetArchive{Enabled: new(false)})
 	keeps("off", due, 0, nil)
-	m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(event.KeepLocalForever)})
+	m.do(t, command.SetArchive{Enabled: new(true), KeepLocalMs: new(event.KeepLocalForever)})
 	keeps("for ever", time.Now(), 0, nil)
-	m.do(t, command.SetArchive{KeepLocalMs: ptr(int64(5000))})
+	m.do(t, command.SetArchive{KeepLocalMs: new(int64(5000))})
 	packs.reset(func(context.Context) error { return errors.New("down") })
 	keeps("bucket down", due, 0, event.ErrArchiveUnavailable)
 	packs.reset(nil)
@@ -663,7 +663,7 @@ func TestLifeOfAPack(t *testing.T) {
 		if old, _ := m.Pack(id); old.RetiredAt != m.Applied() || len(c.Runs) != runs {
 			t.Fatalf("%s: %d runs are packed again, the old pack is %+v", why, len(c.Runs), old)
 		}
-		m.do(t, &command.ForgetPacks{Packs: []command.PackID{id, id, c.Pack}}, command.PatchRun{Run: "kept", Retain: &command.RetainPatch{Ms: ptr(int64(1e9))}})
+		m.do(t, &command.ForgetPacks{Packs: []command.PackID{id, id, c.Pack}}, command.PatchRun{Run: "kept", Retain: &command.RetainPatch{Ms: new(int64(1e9))}})
 		delete(packs.objects, id)
 		if id = c.Pack; len(m.allPacks(t)) != 1 || m.allPacks(t)[0].StaleSince != 0 {
 			t.Fatalf("%s: %+v", why, m.allPacks(t))
@@ -707,7 +707,7 @@ func TestLifeOfAPack(t *testing.T) {
 func TestOwnerTokenIsKept(t *testing.T) {
 	t.Parallel()
 	m, _ := archiving(t)
-	m.do(t, command.SetArchive{TakeOver: true}, command.SetArchive{Enabled: ptr(true)})
+	m.do(t, command.SetArchive{TakeOver: true}, command.SetArchive{Enabled: new(true)})
 	if !m.Archive().TakeOver {
 		t.Error("a later setting ends the take-over")
 	}

@@ -38,7 +38,7 @@ func TestStartTimesAreConverted(t *testing.T) {
 		"a clock that is ahead":  {noon + anHour + 7000, noon + anHour, anHour + 7000},
 	} {
 		id := event.RunID(fmt.Sprint("r", m.Applied()))
-		run := m.doAt(0, command.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), StartAt: c.startAt, SentAt: c.sentAt})[0].Run
+		run := m.doAt(0, command.CreateRun{Run: id, Thread: "t", Started: new(ev(t, started)), StartAt: c.startAt, SentAt: c.sentAt})[0].Run
 		if want := (event.Wait{For: event.WaitTime, Until: run.StartedAt + c.waits}); *run.Wait != want {
 			t.Errorf("%s: waits for %+v, want %+v", name, run.Wait, want)
 		}

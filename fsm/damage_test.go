@@ -53,7 +53,7 @@ func TestDamageIsNotAResult(t *testing.T) {
 				t.Parallel()
 				dir := t.TempDir()
 				m := open(t, dir)
-				create := command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started)), Metadata: []byte(`{"a":1}`)}
+				create := command.CreateRun{Run: "r", Thread: "t", Started: new(ev(t, started)), Metadata: []byte(`{"a":1}`)}
 				a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, custom(1))
 				a.Producer = &event.Producer{ID: "p"}
 				m.do(t, batch(t, "asks", `{"type":"RUN_STARTED","threadId":"t"}`, interruptedEnd("i")))

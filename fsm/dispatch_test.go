@@ -60,9 +60,9 @@ func (w *dispatchWorld) create(t *rapid.T) {
 	w.created++
 	c := command.CreateRun{
 		Run: event.RunID(fmt.Sprint("r", w.created)), Thread: rapid.SampledFrom([]event.ThreadID{"a:1", "a:2", "a:x/1", "b:1", "c"}).Draw(t, "thread"),
-		Started: ptr(ev(t, started)), Agent: rapid.SampledFrom([]event.AgentName{"", "", "n"}).Draw(t, "agent"),
-		Limit: rapid.SampledFrom([]event.Limit{{}, {Key: "k", Max: 1}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(t, "limit"),
-		Job:   event.Job{Priority: rapid.SampledFrom([]event.Priority{"", "", event.PriorityHigh, event.PriorityLow}).Draw(t, "priority")},
+		Started: new(ev(t, started)), Agent: rapid.SampledFrom([]event.AgentName{"", "", "n"}).Draw(t, "agent"),
+		Limit:    rapid.SampledFrom([]event.Limit{{}, {Key: "k", Max: 1}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(t, "limit"),
+		Priority: rapid.SampledFrom([]event.Priority{"", "", event.PriorityHigh, event.PriorityLow}).Draw(t, "priority"),
 	}
 	switch rapid.IntRange(0, 7).Draw(t, "waits") {
 	case 0, 1, 2:
@@ -76,9 +76,8 @@ func (w *dispatchWorld) create(t *rapid.T) {
 }
 
 func (w *dispatchWorld) configure(t *rapid.T) {
-	w.do(t, command.SetAgent{Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"), AgentPatch: event.AgentPatch{
-		Paused: ptr(rapid.IntRange(0, 5).Draw(t, "paused") == 5), Concurrency: ptr(rapid.IntRange(0, 3).Draw(t, "concurrency")),
-	}})
+	w.do(t, command.SetAgent{Agent: rapid.SampledFrom([]event.AgentName{"", "n"}).Draw(t, "agent"),
+		Paused: new(rapid.IntRange(0, 5).Draw(t, "paused") == 5), Concurrency: new(rapid.IntRange(0, 3).Draw(t, "concurrency"))})
 }
 
 // claim checks that the lessor picks one of the runs that show "host", and that Apply agrees.
@@ -128,7 +127,7 @@ func (w *dispatchWorld) wait(t *rapid.T) {
 	case "call":
 		w.created++
 		call := childrun.CallOf(fmt.Sprint(w.created))
-		c := command.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: ptr(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
+		c := command.CreateRun{Run: event.RunID(call.Thread(r.ThreadID)), Thread: call.Thread(r.ThreadID), Started: new(ev(t, started)), Caller: r.RunID, CallerEpoch: r.Epoch}
 		if c.Agent = rapid.SampledFrom([]event.AgentName{r.Agent, "", "n"}).Draw(t, "called agent"); r.Limit != nil {
 			c.Limit = *r.Limit
 		}
@@ -255,7 +254,7 @@ func TestYieldedSlotDoesNotComeBackWithANewHost(t *testing.T) {
 		m, steal := open(t, ""), command.AcquireLease{Run: "caller", Holder: "next", LeaseMs: 1000, Steal: true}
 		m.do(t, command.RaiseLevel{Level: command.LevelEndings})
 		for _, id := range []event.RunID{"caller", "other"} {
-			m.do(t, command.CreateRun{Run: id, Thread: "t", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "k", Max: 1}},
+			m.do(t, command.CreateRun{Run: id, Thread: "t", Started: new(ev(t, started)), Limit: event.Limit{Key: "k", Max: 1}},
 				command.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}, command.SetSlot{Run: id, Epoch: 1, Yield: id == "caller"})
 		}
 		results := m.do(t, append(commands, steal, command.ReleaseLease{Run: "other", Epoch: 1}, steal)...)[len(commands):]
@@ -276,7 +275,7 @@ func TestLessorLearnsBeforeReaders(t *testing.T) {
 			t.Error("a reader can see a change that the lessor does not know yet")
 		}
 	})
-	m.do(t, command.RaiseLevel{Level: command.LevelClaims}, command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
+	m.do(t, command.RaiseLevel{Level: command.LevelClaims}, command.CreateRun{Run: "r", Thread: "t", Started: new(ev(t, started))})
 	if told != 1 {
 		t.Errorf("the lessor was told %d times", told)
 	}
@@ -287,12 +286,12 @@ func TestRunsFromBeforeClaims(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
 		own := batch(t, "own", started)
-		own.Epoch = ptr(event.Epoch(1))
+		own.Epoch = new(event.Epoch(1))
 		m.do(t, command.RaiseLevel{Level: command.LevelArchive})
 		m.do(t,
-			command.CreateRun{Run: "asked", Thread: "t", Started: ptr(ev(t, started))},
-			command.CreateRun{Run: "taken", Thread: "t", Started: ptr(ev(t, started))},
-			command.CreateRun{Run: "held", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
+			command.CreateRun{Run: "asked", Thread: "t", Started: new(ev(t, started))},
+			command.CreateRun{Run: "taken", Thread: "t", Started: new(ev(t, started))},
+			command.CreateRun{Run: "held", Thread: "t", Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000},
 			command.CreateRun{Run: "own", Thread: "t"},
 			batch(t, "unleased", started, custom(1)),
 			command.AcquireLease{Run: "taken", Holder: "h", LeaseMs: 1000}, command.AcquireLease{Run: "own", Holder: "h", LeaseMs: 1000}, own)
@@ -321,11 +320,11 @@ func TestChildrenAreListedAndKept(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, command.RaiseLevel{Level: command.LevelClaims})
 		m.do(t,
-			command.CreateRun{Run: "caller", Thread: "t", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000},
-			command.CreateRun{Run: "t/other", Thread: "t/other", Started: ptr(ev(t, started))},
-			command.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "caller", CallerEpoch: 1, RetainMs: ptr(int64(0))},
+			command.CreateRun{Run: "caller", Thread: "t", Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000},
+			command.CreateRun{Run: "t/other", Thread: "t/other", Started: new(ev(t, started))},
+			command.CreateRun{Run: event.RunID(child), Thread: child, Started: new(ev(t, started)), Caller: "caller", CallerEpoch: 1, RetainMs: new(int64(0))},
 			batch(t, event.RunID(child), interruptedEnd("q")),
-			command.CreateRun{Run: "answer", Thread: child, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))})
+			command.CreateRun{Run: "answer", Thread: child, Started: new(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))})
 		if r := m.do(t, command.PurgeRun{Run: event.RunID(child)})[0]; r.Refusal == nil {
 			t.Error("a child was purged while its caller is open")
 		}

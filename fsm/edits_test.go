@@ -17,7 +17,7 @@ func TestEditsAreChanges(t *testing.T) {
 	t.Parallel()
 	m := openCurrent(t)
 	defer m.close(t)
-	m.do(t, command.CreateRun{Run: "a", Thread: "t", Metadata: []byte(`{ "n": { "k": [1, 2] } }`), Started: ptr(ev(t, started))}, batch(t, "a", finished))
+	m.do(t, command.CreateRun{Run: "a", Thread: "t", Metadata: []byte(`{ "n": { "k": [1, 2] } }`), Started: new(ev(t, started))}, batch(t, "a", finished))
 	for _, id := range []event.RunID{"b", "c", "d"} {
 		m.do(t, batch(t, id, inThread(id), finished))
 	}
@@ -28,8 +28,8 @@ func TestEditsAreChanges(t *testing.T) {
 		{command.PatchRun{Run: "a", Patch: []byte(`{"n":{"k":[1,2]},"gone":null}`)}, nil},
 		{command.PatchRun{Run: "b", Patch: []byte(`{}`), Retain: &command.RetainPatch{}}, nil},
 		{command.PatchRun{Run: "a", Patch: []byte(`{"n":1}`)}, []string{"updated a  e0  t2"}},
-		{command.PatchRun{Run: "a", Retain: &command.RetainPatch{Ms: ptr(int64(0))}}, []string{"updated a  e0  t2"}},
-		{command.PatchRun{Run: "a", Retain: &command.RetainPatch{Ms: ptr(int64(0))}}, nil},
+		{command.PatchRun{Run: "a", Retain: &command.RetainPatch{Ms: new(int64(0))}}, []string{"updated a  e0  t2"}},
+		{command.PatchRun{Run: "a", Retain: &command.RetainPatch{Ms: new(int64(0))}}, nil},
 		{command.PurgeRun{Run: "a"}, []string{"purged a  e0  t2"}},
 		{command.DeleteRun{Run: "d"}, []string{"deleted d  e0  t2"}},
 		{command.PatchThread{Thread: "t", Patch: []byte(`{"title":null}`)}, nil},

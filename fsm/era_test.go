@@ -126,7 +126,7 @@ func TestRestoreGivesNoNumberTwice(t *testing.T) {
 	const day = 24 * 60 * 60 * 1000
 	setUp := []command.Command{
 		command.CreateRun{Run: "held", Thread: "a", Holder: "h", LeaseMs: 1000},
-		command.CreateRun{Run: "waiting", Thread: "b", Started: ptr(ev(t, started))},
+		command.CreateRun{Run: "waiting", Thread: "b", Started: new(ev(t, started))},
 		&command.Subscribe{ID: "s", Config: command.SubscriptionConfig{Type: command.SubscriptionPullWake, Pattern: "*", WakeStream: "w/w", LeaseMs: 1000}},
 		&command.CreateStream{Name: "work", ContentType: "text/plain", Messages: [][]byte{[]byte("x")}},
 	}

@@ -28,7 +28,7 @@ func newForgetter(t *testing.T, dir string) *scheduler {
 }
 
 func forgetting(maxAgeMs *int64) command.SetRetention {
-	return command.SetRetention{Retention: event.Retention{MaxAgeMs: maxAgeMs, ForgetAfterMs: new(int64(forgetHours * 3_600_000))}}
+	return command.SetRetention{MaxAgeMs: maxAgeMs, ForgetAfterMs: new(int64(forgetHours * 3_600_000))}
 }
 
 // pass lets hours pass, and then purges, forgets and sweeps as a leader does.

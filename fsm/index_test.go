@@ -47,7 +47,7 @@ func indexing(t *testing.T) (*machine, *packsInMemory) {
 	packs := newPacksInMemory()
 	m := openIndexed(t, t.TempDir(), packs)
 	t.Cleanup(func() { m.close(t) })
-	m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+	m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.SetArchive{Enabled: new(true), KeepLocalMs: new(int64(0))})
 	return m, packs
 }
 

@@ -68,7 +68,7 @@ func TestFiltersAgreeWithAScan(t *testing.T) {
 		var ids []event.RunID
 		for i := range rapid.IntRange(1, 25).Draw(t, "runs") {
 			ids = append(ids, event.RunID(fmt.Sprint(pick("a", "b"), i)))
-			m.do(t, command.CreateRun{Run: ids[i], Thread: thread(), Metadata: metadata(), Agent: event.AgentName(pick("", "n")), Started: ptr(ev(t, started))})
+			m.do(t, command.CreateRun{Run: ids[i], Thread: thread(), Metadata: metadata(), Agent: event.AgentName(pick("", "n")), Started: new(ev(t, started))})
 			switch id := rapid.SampledFrom(ids).Draw(t, "run"); pick("patch", "thread", "thread", "end", "delete", "flush", "lose") {
 			case "patch":
 				m.do(t, command.PatchRun{Run: id, Patch: metadata()})

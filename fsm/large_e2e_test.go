@@ -135,7 +135,7 @@ func TestDeleteThreadOfManyRuns(t *testing.T) {
 		for first := 0; first < runs; first += 500 {
 			group := make([]command.Command, 500)
 			for i := range group {
-				group[i] = &command.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", first+i)), Events: events}}
+				group[i] = &command.Append{Run: event.RunID(fmt.Sprint("r", first+i)), Events: events}
 			}
 			m.do(t, group...)
 		}

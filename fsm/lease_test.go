@@ -14,10 +14,10 @@ import (
 // leased creates a run with holder h and epoch 1, with an open text and an open call.
 func leased(t *testing.T, m *machine, takeoverMs int64) {
 	t.Helper()
-	m.do(t, command.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &takeoverMs, Started: ptr(ev(t, started)), Grammar: event.GrammarStrict})
+	m.do(t, command.CreateRun{Run: "r", Thread: "t", Holder: "h", LeaseMs: 1500, TakeoverMs: &takeoverMs, Started: new(ev(t, started)), Grammar: event.GrammarStrict})
 	a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"n"}`,
 		`{"type":"TOOL_CALL_START","toolCallId":"d","toolCallName":"n"}`, `{"type":"TOOL_CALL_END","toolCallId":"d"}`, `{"type":"TOOL_CALL_RESULT","toolCallId":"d","messageId":"x","content":"y"}`)
-	a.Epoch = ptr(event.Epoch(1))
+	a.Epoch = new(event.Epoch(1))
 	if r := m.do(t, a)[0]; r.Refusal != nil {
 		t.Fatal(r.Refusal)
 	}

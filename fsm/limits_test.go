@@ -25,7 +25,7 @@ func TestLimitsAreExact(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
 	type commands = []command.Command
-	begins := ptr(ev(t, started))
+	begins := new(ev(t, started))
 	metadata := func(n int) []byte { return []byte(`{"a":"` + strings.Repeat("x", n-8) + `"}`) }
 	streams := func(n int) []event.StreamName {
 		return times(n, func(i int) event.StreamName { return event.StreamName(fmt.Sprint("s", i)) })
@@ -53,7 +53,7 @@ func TestLimitsAreExact(t *testing.T) {
 		}},
 		"agents with settings": {command.MaxAgents, func(n int) commands {
 			return times(n, func(i int) command.Command {
-				return command.SetAgent{Agent: event.AgentName(fmt.Sprint(i)), AgentPatch: event.AgentPatch{Concurrency: ptr(1)}}
+				return command.SetAgent{Agent: event.AgentName(fmt.Sprint(i)), Concurrency: new(1)}
 			})
 		}},
 		"bytes of a subscription": {command.MaxSubscriptionBytes, func(n int) commands {

@@ -26,7 +26,7 @@ func BenchmarkList(b *testing.B) {
 		var group []command.Command
 		for range 500 {
 			id := event.RunID(fmt.Sprintf("run-%02d-%06d", i%97, i))
-			c := command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("thread-", i%10_000)), Started: ptr(ev(b, started))}
+			c := command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("thread-", i%10_000)), Started: new(ev(b, started))}
 			if i%3 == 0 {
 				c.Parent = event.RunID(fmt.Sprintf("parent-%d", i%500))
 			}
@@ -114,7 +114,7 @@ func BenchmarkListTenant(b *testing.B) {
 				tenant, open = fmt.Sprint("tenant-", i%97), i%5 == 0
 			}
 			id := event.RunID(fmt.Sprintf("%s:run-%d", tenant, i))
-			c := command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprintf("%s:thread-%d", tenant, i)), Started: ptr(ev(b, started))}
+			c := command.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprintf("%s:thread-%d", tenant, i)), Started: new(ev(b, started))}
 			if open {
 				c.Holder, c.LeaseMs = "holder", 30_000
 			}

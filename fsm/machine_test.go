@@ -101,7 +101,7 @@ func ev(t tb, raw string) event.Event {
 
 func batch(t tb, run event.RunID, raws ...string) *command.Append {
 	t.Helper()
-	a := &command.Append{Batch: event.Batch{Run: run}}
+	a := &command.Append{Run: run}
 	for _, r := range raws {
 		a.Events = append(a.Events, ev(t, r))
 	}

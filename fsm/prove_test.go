@@ -45,7 +45,7 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 		run, name := event.RunID(fmt.Sprint("r", i)), event.StreamName(fmt.Sprint("s", i))
 		a := batch(t, run, custom(i), `{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TEXT_MESSAGE_END","messageId":"m"}`)
 		a.Producer = &event.Producer{ID: "p"}
-		all.do(t, command.CreateRun{Run: run, Thread: event.ThreadID(fmt.Sprint("t", i%7)), Started: ptr(ev(t, started))}, a,
+		all.do(t, command.CreateRun{Run: run, Thread: event.ThreadID(fmt.Sprint("t", i%7)), Started: new(ev(t, started))}, a,
 			&command.CreateStream{Name: name, ContentType: "text/plain", Messages: message("one")})
 		all.do(t, batch(t, run, interruptedEnd(fmt.Sprint("i", i))), &command.CreateStream{Name: name + "-fork", Fork: &command.Fork{Source: name}},
 			&command.CreateStream{Name: name + "-run", Fork: &command.Fork{Source: event.StreamName(run), OfRun: true}})

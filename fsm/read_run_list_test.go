@@ -26,7 +26,7 @@ func TestListings(t *testing.T) {
 			id := event.RunID(fmt.Sprintf("%s-%d", pick("a", "ab", "b"), i))
 			ids = append(ids, id)
 			m.do(t, command.CreateRun{Run: id, Thread: event.ThreadID(pick("t", "tu", "u", "ab", string(id))), Parent: event.RunID(pick("", "p", "q")),
-				Holder: event.HolderID(pick("", "h", "g")), LeaseMs: 1500, Started: ptr(ev(t, started))})
+				Holder: event.HolderID(pick("", "h", "g")), LeaseMs: 1500, Started: new(ev(t, started))})
 			switch r, _ := m.Run(ctxOf(t), id); pick("", "end", "fail", "lapse", "release", "flush", "index", "delete") {
 			case "end":
 				a := batch(t, id, finished)

@@ -19,7 +19,7 @@ func chatTurn(t *testing.T, run, needs event.RunID) command.Command {
 func longChat(t *testing.T, level event.Level) *machine {
 	m := open(t, "")
 	t.Cleanup(func() { m.close(t) })
-	m.doAt(noon, command.RaiseLevel{Level: level}, command.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(10 * anHour))}})
+	m.doAt(noon, command.RaiseLevel{Level: level}, command.SetRetention{MaxAgeMs: new(int64(10 * anHour))})
 	for i, turn := range [][2]event.RunID{{"a", ""}, {"b", "a"}, {"c", "a"}, {"d", ""}, {"e", "d"}} {
 		m.doAt(noon+event.Time(i)*anHour, chatTurn(t, turn[0], turn[1]))
 	}
@@ -59,7 +59,7 @@ func TestARunThatHasJustBegunKeepsWhatItWillNeed(t *testing.T) {
 func TestADeletionDoesNotWaitForDependents(t *testing.T) {
 	t.Parallel()
 	m := longChat(t, command.LevelSafeDefaults)
-	m.do(t, chatTurn(t, "f", "d"), command.PatchRun{Run: "e", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}})
+	m.do(t, chatTurn(t, "f", "d"), command.PatchRun{Run: "e", Retain: &command.RetainPatch{Ms: new(event.RetainForever)}})
 	for _, r := range m.do(t, command.DeleteRun{Run: "a"}, command.DeleteRun{Run: "f"}) {
 		if r.Refusal != nil {
 			t.Error(r.Refusal)

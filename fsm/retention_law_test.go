@@ -116,7 +116,7 @@ func (l *retentionLaw) must(t *rapid.T, commands ...command.Command) {
 }
 
 func drawTerm(t *rapid.T) *int64 {
-	return rapid.SampledFrom([]*int64{nil, nil, nil, ptr(event.RetainForever), ptr(int64(0)), ptr(int64(20 * anHour))}).Draw(t, "term")
+	return rapid.SampledFrom([]*int64{nil, nil, nil, new(event.RetainForever), new(int64(0)), new(int64(20 * anHour))}).Draw(t, "term")
 }
 
 func (l *retentionLaw) create(t *rapid.T) {
@@ -239,8 +239,8 @@ func TestRetentionLaw(t *testing.T) {
 			"create": l.create, "create too": l.create, "end": l.end, "end too": l.end, "patch": l.patch, "purge": l.purge,
 			"policy": func(t *rapid.T) {
 				l.model.by = event.Retention{
-					MaxAgeMs: rapid.SampledFrom([]*int64{nil, nil, ptr(int64(30 * anHour)), ptr(int64(100 * anHour))}).Draw(t, "age"),
-					MaxRuns:  rapid.SampledFrom([]*int64{nil, ptr(int64(1)), ptr(int64(3)), ptr(int64(8))}).Draw(t, "runs"),
+					MaxAgeMs: rapid.SampledFrom([]*int64{nil, nil, new(int64(30 * anHour)), new(int64(100 * anHour))}).Draw(t, "age"),
+					MaxRuns:  rapid.SampledFrom([]*int64{nil, new(int64(1)), new(int64(3)), new(int64(8))}).Draw(t, "runs"),
 				}
 				l.must(t, command.SetRetention{Retention: l.model.by})
 			},

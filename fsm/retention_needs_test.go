@@ -16,13 +16,13 @@ func commandsOf(t *testing.T, steps ...string) (commands []command.Command) {
 	child, approves := childrun.CallOf("k").Thread("t"), resumingStart("resolved", "q")
 	held := func(run event.RunID, raws ...string) command.Command {
 		a := batch(t, run, raws...)
-		a.Epoch = ptr(event.Epoch(1))
+		a.Epoch = new(event.Epoch(1))
 		return a
 	}
 	calls := func(run event.RunID, first string) []command.Command {
 		return []command.Command{
-			command.CreateRun{Run: run, Thread: "t", Started: ptr(ev(t, first)), Holder: "h", LeaseMs: 1000},
-			command.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: run, CallerEpoch: 1},
+			command.CreateRun{Run: run, Thread: "t", Started: new(ev(t, first)), Holder: "h", LeaseMs: 1000},
+			command.CreateRun{Run: event.RunID(child), Thread: child, Started: new(ev(t, started)), Caller: run, CallerEpoch: 1},
 			batch(t, event.RunID(child), finished),
 		}
 	}
@@ -38,7 +38,7 @@ func commandsOf(t *testing.T, steps ...string) (commands []command.Command) {
 			"pays unasked":    {batch(t, "paid", inThread("paid"), `{"type":"TOOL_CALL_RESULT","messageId":"m","toolCallId":"c","content":"paid"}`, finished)},
 			"begins":          {batch(t, "open", inThread("open"))},
 			"fails":           {batch(t, "first", inThread("first"), failed)},
-			"retry asks":      {command.CreateRun{Run: "asker", Thread: "t", Parent: "first", Retry: true, Started: ptr(ev(t, started))}, batch(t, "asker", interruptedEnd("q"))},
+			"retry asks":      {command.CreateRun{Run: "asker", Thread: "t", Parent: "first", Retry: true, Started: new(ev(t, started))}, batch(t, "asker", interruptedEnd("q"))},
 			"calls":           calls("caller", started),
 			"approves, calls": calls("caller", approves),
 			"caller ends":     {held("caller", finished)},
@@ -80,8 +80,8 @@ func (m *machine) left(t *testing.T) (ids []string) {
 func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	tooOld := command.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(60_000))}}
-	forever := command.PatchRun{Run: "caller", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}}
+	tooOld := command.SetRetention{MaxAgeMs: new(int64(60_000))}
+	forever := command.PatchRun{Run: "caller", Retain: &command.RetainPatch{Ms: new(event.RetainForever)}}
 	for _, c := range []struct {
 		steps, kept []string
 		then        command.Command

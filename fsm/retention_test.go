@@ -51,7 +51,7 @@ func (m *machine) purgeDue(t tb) {
 }
 
 func keepRuns(n int64) command.SetRetention {
-	return command.SetRetention{Retention: event.Retention{MaxRuns: &n}}
+	return command.SetRetention{MaxRuns: &n}
 }
 
 // TestRetentionIsAsked: nothing is purged without a setting. If retention is not used, the stored formats are the same
@@ -91,8 +91,8 @@ func TestRetentionSurvives(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 6)
-	m.do(t, keepRuns(3), command.PatchRun{Run: "r1", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}},
-		command.PatchRun{Run: "r5", Retain: &command.RetainPatch{Ms: ptr(int64(0))}})
+	m.do(t, keepRuns(3), command.PatchRun{Run: "r1", Retain: &command.RetainPatch{Ms: new(event.RetainForever)}},
+		command.PatchRun{Run: "r5", Retain: &command.RetainPatch{Ms: new(int64(0))}})
 	check := func(m *machine, where string) {
 		t.Helper()
 		if ids, unreadable := m.due(t); fmt.Sprint(ids) != "[r5 r0]" || len(unreadable) > 0 {
@@ -137,7 +137,7 @@ func TestRestoredClusterPurgesNothing(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 4)
-	m.do(t, keepRuns(2), command.PatchRun{Run: "r3", Retain: &command.RetainPatch{Ms: ptr(int64(0))}})
+	m.do(t, keepRuns(2), command.PatchRun{Run: "r3", Retain: &command.RetainPatch{Ms: new(int64(0))}})
 	m.do(t, command.Refound{ClusterID: "new"})
 	for range 2 {
 		if ids, _ := m.due(t); len(ids) > 0 || !m.Retention().Suspended {
@@ -189,7 +189,7 @@ func TestThreadReadersHearOfGaps(t *testing.T) {
 	dir := t.TempDir()
 	m := open(t, dir)
 	m.endedRuns(t, 5) // of 3 events each
-	m.do(t, command.PatchRun{Run: "r0", Retain: &command.RetainPatch{Ms: ptr(event.RetainForever)}}, keepRuns(1))
+	m.do(t, command.PatchRun{Run: "r0", Retain: &command.RetainPatch{Ms: new(event.RetainForever)}}, keepRuns(1))
 	m.purgeDue(t) // r1, r2, r3
 	at := func(ordinal, offset int) event.ThreadCursor {
 		return event.ThreadCursor{Ordinal: event.Ordinal(ordinal), Offset: event.Offset(offset)}

@@ -31,7 +31,7 @@ func TestRoster(t *testing.T) {
 	one := command.ClusterMember{ID: "n1", DirID: "d1", HTTP: "h1", Voter: true}
 	for i, c := range []command.Command{
 		command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: 2}, command.RaiseLevel{Level: 1},
-		command.SetMember{ClusterMember: command.ClusterMember{ID: "n2"}}, command.SetMember{ClusterMember: one}, command.DropMember{ID: "n2"}, command.DropMember{ID: "n3"},
+		command.SetMember{ID: "n2"}, command.SetMember{ClusterMember: one}, command.DropMember{ID: "n2"}, command.DropMember{ID: "n3"},
 	} {
 		m.Apply(&raft.Log{Index: uint64(i + 1), Term: 1, Data: command.AppendEntry(nil, command.Entry{Commands: []command.Command{c}})})
 	}

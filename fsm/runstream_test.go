@@ -152,7 +152,7 @@ func TestRunStreamWriters(t *testing.T) {
 	m := open(t, "")
 	defer m.close(t)
 	open := func(h event.HolderID) command.Result {
-		return m.do(t, &command.OpenRunStream{Run: "r", Holder: h, LeaseMs: 1500, TakeoverMs: ptr(int64(60000))})[0]
+		return m.do(t, &command.OpenRunStream{Run: "r", Holder: h, LeaseMs: 1500, TakeoverMs: new(int64(60000))})[0]
 	}
 	if r := accepted(t, open("a")); !r.Created || r.Run.Epoch != 1 {
 		t.Fatalf("%+v", r.Run)
@@ -178,7 +178,7 @@ func TestRunStreamWriters(t *testing.T) {
 	}
 	before := runState(t, m)
 	for _, r := range []command.Result{
-		write(ptr(event.Epoch(1)), "a", false, custom(2)), write(ptr(event.Epoch(1)), "b", true), write(nil, "a", true), write(nil, "a", false, custom(2)),
+		write(new(event.Epoch(1)), "a", false, custom(2)), write(new(event.Epoch(1)), "b", true), write(nil, "a", true), write(nil, "a", false, custom(2)),
 	} {
 		if r.Refusal == nil {
 			t.Fatal("a zombie was let in")
@@ -189,7 +189,7 @@ func TestRunStreamWriters(t *testing.T) {
 	}
 	// A close without a terminal event releases the lease. The run stays open, and the next writer needs an epoch or an
 	// acquisition.
-	accepted(t, write(ptr(event.Epoch(2)), "", true))
+	accepted(t, write(new(event.Epoch(2)), "", true))
 	if r := runState(t, m); r.Ended || r.Lease.State != event.LeaseStateReleased {
 		t.Fatalf("%+v", r)
 	}
@@ -198,7 +198,7 @@ func TestRunStreamWriters(t *testing.T) {
 	accepted(t, write(nil, "c", true, `{"type":"RUN_FINISHED"}`))
 	accepted(t, write(nil, "c", true)) // idempotent
 	refused(t, write(nil, "c", false, custom(4)), event.ErrStreamClosed)
-	refused(t, write(ptr(event.Epoch(1)), "", true), event.ErrFenced)
+	refused(t, write(new(event.Epoch(1)), "", true), event.ErrFenced)
 	refused(t, open("d"), event.ErrStreamExists)
 }
 

@@ -42,7 +42,7 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 		c.m = openIndexed(t, dir, c.packs)
 		defer func() { c.m.close(t) }()
 		c.m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
-		c.m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		c.m.do(t, command.SetArchive{Enabled: new(true), KeepLocalMs: new(int64(0))})
 		scanTime := rapid.SampledFrom([]time.Duration{-1, time.Hour}).Draw(t, "scan time")
 		for range rapid.IntRange(2, 4).Draw(t, "rounds") {
 			for range rapid.IntRange(2, 8).Draw(t, "changes") {

@@ -254,7 +254,7 @@ func TestSearchCursorOfAChangedRun(t *testing.T) {
 			defer m.close(t)
 			m.openRunAt(t, c.older, "a:1")
 			m.openRunAt(t, 20, "a:2")
-			q := event.SearchQuery{Words: "word", RunFilter: event.RunFilter{Status: event.StatusRunning}}
+			q := event.SearchQuery{Words: "word", Status: event.StatusRunning}
 			hits, _ := m.pages(t, q, reads.Readable{Threads: []event.ThreadID{"a:t"}}, func() {
 				m.do(t, c.changes...)
 				m.openRunAt(t, 5000, "a:newer")

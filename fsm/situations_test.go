@@ -33,14 +33,14 @@ func situations(t tb) []situation {
 	type commands = []command.Command
 	call := childrun.CallOf("k")
 	thread, child := call.Thread("t"), event.RunID(call.Thread("t"))
-	begins, user := ptr(ev(t, started)), &event.Sender{Creator: event.Creator{Key: "user"}}
+	begins, user := new(ev(t, started)), &event.Sender{Key: "user"}
 	approves := func(id string) *event.Event {
-		return ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"`+id+`","status":"resolved"}]}}`))
+		return new(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"`+id+`","status":"resolved"}]}}`))
 	}
 	acquire := func(id event.RunID) command.Command { return command.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000} }
 	write := func(id event.RunID, raws ...string) command.Command {
 		a := batch(t, id, raws...)
-		a.Epoch = ptr(event.Epoch(1))
+		a.Epoch = new(event.Epoch(1))
 		return a
 	}
 	raise := func(id event.RunID, interrupt string) command.Command {
@@ -66,7 +66,7 @@ func situations(t tb) []situation {
 	failedJob := slices.Concat(running, commands{write("main", failed)})
 	passing := command.CreateRun{
 		Run: "retry", Thread: "t", Parent: "main", Retry: true, Force: true,
-		Started: ptr(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.retry":{"passed":["idle"]}}}`)),
+		Started: new(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.retry":{"passed":["idle"]}}}`)),
 	}
 	const startsCall = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`
 	const raisesForCall = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","toolCallId":"c"}]}}`
@@ -79,7 +79,7 @@ func situations(t tb) []situation {
 	reviewedList := batch(t, "later", listsCalls)
 	reviewedList.Events[0].Header.CallsReview = 1
 
-	cancels := ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`))
+	cancels := new(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`))
 	failsAfter := func(parent event.RunID, input *event.Event) commands {
 		return commands{
 			batch(t, "first", inThread("first"), finished), batch(t, "elsewhere", started, finished), raise("asker", "q"),
@@ -101,13 +101,13 @@ func situations(t tb) []situation {
 	})
 	userCancels := func(first, second string) commands {
 		start := fmt.Sprintf(`{"type":"RUN_STARTED","input":{"resume":[{"interruptId":%q,"status":"cancelled"},{"interruptId":%q,"status":"cancelled"}]}}`, first, second)
-		return commands{command.CreateRun{Run: "next", Thread: thread, Started: ptr(ev(t, start)), Sender: user}}
+		return commands{command.CreateRun{Run: "next", Thread: thread, Started: new(ev(t, start)), Sender: user}}
 	}
 
 	large := func(field string) []byte {
 		return fmt.Appendf(nil, `{%q:%q}`, field, strings.Repeat("x", event.MaxMetadataBytes/2))
 	}
-	job := ptr(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.independent":true}}`))
+	job := new(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.independent":true}}`))
 
 	return []situation{{
 		name:     "a new branch begins between the review of an approval and its creation",
@@ -194,7 +194,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "the run that asked again is purged while the approval waits",
 		commands: slices.Concat(raisedAgain, commands{
-			command.PatchRun{Run: "third", Retain: &command.RetainPatch{Ms: ptr(int64(0))}}, command.PurgeRun{Run: "third"},
+			command.PatchRun{Run: "third", Retain: &command.RetainPatch{Ms: new(int64(0))}}, command.PurgeRun{Run: "third"},
 		}),
 		want: event.CodeStaleVerdict, since: command.LevelConversations, before: "done",
 	}, {
@@ -296,7 +296,7 @@ func situations(t tb) []situation {
 	}, {
 		name: "retention keeps the first input for a second question",
 		commands: commands{
-			command.CreateRun{Run: "first", Thread: "t", Started: begins, RetainMs: ptr(int64(0))}, batch(t, "first", interruptedEnd("q")),
+			command.CreateRun{Run: "first", Thread: "t", Started: begins, RetainMs: new(int64(0))}, batch(t, "first", interruptedEnd("q")),
 			batch(t, "answer", resumingStart("resolved", "q"), interruptedEnd("p")), command.PurgeRun{Run: "first"},
 		},
 		want: event.CodeStaleVerdict, since: command.LevelChanges, before: "done",

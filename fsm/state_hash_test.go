@@ -54,18 +54,18 @@ func hashedSteps(t *testing.T) []command.Command {
 		return a
 	}
 	create := func(run event.RunID) command.Command {
-		return command.CreateRun{Run: run, Thread: "t", Parent: "p", Grammar: event.GrammarStrict, Started: ptr(ev(t, started)),
+		return command.CreateRun{Run: run, Thread: "t", Parent: "p", Grammar: event.GrammarStrict, Started: new(ev(t, started)),
 			Holder: "h", LeaseMs: 1500, TakeoverMs: &window, Metadata: []byte(`{"a":1}`)}
 	}
 	steps := []command.Command{
 		command.LeaderStart{Term: 1, ClusterID: "c"},
 		command.RaiseLevel{Level: command.LevelMembers},
-		command.SetMember{ClusterMember: command.ClusterMember{ID: "n1", DirID: "d", HTTP: "h", Voter: true}},
+		command.SetMember{ID: "n1", DirID: "d", HTTP: "h", Voter: true},
 		command.DropMember{ID: "n1"},
 		create("r"),
 		held(`{"type":"TEXT_MESSAGE_START","messageId":"m"}`, `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"n"}`),
 		command.PatchRun{Run: "r", Patch: []byte(`{"a":null,"b":2}`)},
-		command.ReleaseLease{Run: "r", Epoch: 1, TakeoverMs: ptr(int64(60_000))},
+		command.ReleaseLease{Run: "r", Epoch: 1, TakeoverMs: new(int64(60_000))},
 		command.AcquireLease{Run: "r", Holder: "g", LeaseMs: 2000},
 		command.ExpireLease{Run: "r", Epoch: 2, Tail: 3},
 		command.ReviveLease{Run: "r", Epoch: 2, LeaseMs: 3000},
@@ -90,10 +90,10 @@ func hashedSteps(t *testing.T) []command.Command {
 		&command.LinkStreams{ID: "u", Add: []event.StreamName{"a"}},
 		command.Unsubscribe{ID: "u"},
 		command.RaiseLevel{Level: command.LevelRetention},
-		command.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(60_000)), MaxRuns: ptr(int64(3))}},
-		command.CreateRun{Run: "k", Thread: "t", Started: ptr(ev(t, started)), RetainMs: ptr(event.RetainForever)},
+		command.SetRetention{MaxAgeMs: new(int64(60_000)), MaxRuns: new(int64(3))},
+		command.CreateRun{Run: "k", Thread: "t", Started: new(ev(t, started)), RetainMs: new(event.RetainForever)},
 		batch(t, "k", finished),
-		command.PatchRun{Run: "k", Retain: &command.RetainPatch{Ms: ptr(int64(0))}},
+		command.PatchRun{Run: "k", Retain: &command.RetainPatch{Ms: new(int64(0))}},
 		command.PurgeRun{Run: "k"},
 	}
 	add := func(more ...command.Command) { steps = append(steps, more...) }
@@ -103,7 +103,7 @@ func hashedSteps(t *testing.T) []command.Command {
 	}
 	add(&command.CreateStream{Name: "wakes", TTLSeconds: &ttl})
 	add(command.TouchStream{Name: "wakes", Generation: newest()})
-	add(&command.CreateStream{Name: "over", TTLSeconds: ptr(int64(0))})
+	add(&command.CreateStream{Name: "over", TTLSeconds: new(int64(0))})
 	add(command.ExpireStream{Name: "over", Generation: newest()},
 		&command.Subscribe{ID: "pull", Config: command.SubscriptionConfig{Type: command.SubscriptionPullWake, Streams: []event.StreamName{"a"}, WakeStream: "wakes", LeaseMs: 1}},
 		&command.AppendStream{Name: "a", ContentType: "text/plain", Messages: [][]byte{[]byte("three"), []byte("four")}})
@@ -115,15 +115,15 @@ func hashedSteps(t *testing.T) []command.Command {
 		command.NoteWebhook{ID: "web", Failing: true},
 		command.Refound{ClusterID: "d"},
 		command.RaiseLevel{Level: command.LevelAccess},
-		&command.CreateKey{ID: "k", Name: "n", Grants: []event.Grant{{May: []event.Verb{event.MayRead}, Prefix: ptr("a:")}}, Public: command.PublicKey{1}, ExpiresAt: ptr(event.Time(9))},
+		&command.CreateKey{ID: "k", Name: "n", Grants: []event.Grant{{May: []event.Verb{event.MayRead}, Prefix: new("a:")}}, Public: command.PublicKey{1}, ExpiresAt: new(event.Time(9))},
 		command.RotateKey{ID: "k", Public: command.PublicKey{2}, OldUntil: 1 << 50},
-		&command.OwnedSubscribe{Owner: "k", Subscribe: command.Subscribe{ID: "owned", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "a:/*", URL: "http://h", LeaseMs: 1000}}},
+		&command.OwnedSubscribe{Owner: "k", ID: "owned", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, Pattern: "a:/*", URL: "http://h", LeaseMs: 1000}},
 		command.RevokeKey{ID: "k"},
 		&command.CreateKey{ID: "l", Public: command.PublicKey{3}},
 		command.ForgetKeys{},
 		command.RaiseLevel{Level: command.LevelSteps},
 		command.RaiseLevel{Level: command.LevelArchive},
-		command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(5))},
+		command.SetArchive{Enabled: new(true), KeepLocalMs: new(int64(5))},
 		command.ClaimArchive{Token: "one"})
 	pack := command.PackID{Cluster: "d", Term: 1, Number: 1}
 	add(&command.ArchiveRuns{Pack: pack, Size: 100, SHA256: [32]byte{1}, LastEnd: 1015, Runs: []command.PackedRun{
@@ -136,63 +136,63 @@ func hashedSteps(t *testing.T) []command.Command {
 		&command.ForgetPacks{Packs: []command.PackID{pack}, ErasedThrough: 1000})
 	one := event.Limit{Key: "k", Max: 1}
 	add(command.RaiseLevel{Level: command.LevelClaims},
-		command.CreateRun{Run: "w1", Thread: "w", Started: ptr(ev(t, started)), Agent: "a", Limit: one, StartAt: event.Time(1000 + len(steps) + 3)},
+		command.CreateRun{Run: "w1", Thread: "w", Started: new(ev(t, started)), Agent: "a", Limit: one, StartAt: event.Time(1000 + len(steps) + 3)},
 		command.StartRun{Run: "w1"},
-		command.CreateRun{Run: "w2", Thread: "w", Started: ptr(ev(t, started)), Enqueue: true},
-		command.CreateRun{Run: "w3", Thread: "w", Started: ptr(ev(t, started)), Enqueue: true, Limit: one},
+		command.CreateRun{Run: "w2", Thread: "w", Started: new(ev(t, started)), Enqueue: true},
+		command.CreateRun{Run: "w3", Thread: "w", Started: new(ev(t, started)), Enqueue: true, Limit: one},
 		command.CancelRun{Run: "w2"},
 		command.AcquireLease{Run: "w1", Holder: "h", LeaseMs: 1000, Agent: "a"},
 		command.ExpireLease{Run: "w1", Epoch: 1, Tail: 1},
 		&command.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{1}, Picks: []command.Pick{{Run: "w1", Epoch: 1, Company: 1}}},
 		command.ExpireLease{Run: "w1", Epoch: 2, Tail: 1},
 		&command.ClaimRuns{Holder: "h", Agent: "a", LeaseMs: 1000, MaxTakeovers: 1, Key: event.IdempotencyKey{2}, Picks: []command.Pick{{Run: "w1", Epoch: 2, Company: 1}}},
-		command.CreateRun{Run: "w4", Thread: "w", Started: ptr(ev(t, started)), Interrupt: true})
+		command.CreateRun{Run: "w4", Thread: "w", Started: new(ev(t, started)), Interrupt: true})
 	child, takes := childrun.CallOf("k").Thread("c"), batch(t, "c1", string(event.TakeRecord(1)))
-	takes.Epoch = ptr(event.Epoch(2))
-	add(command.CreateRun{Run: "c1", Thread: "c", Started: ptr(ev(t, started)), Limit: event.Limit{Key: "c", Max: 1}},
+	takes.Epoch = new(event.Epoch(2))
+	add(command.CreateRun{Run: "c1", Thread: "c", Started: new(ev(t, started)), Limit: event.Limit{Key: "c", Max: 1}},
 		command.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
-		command.CreateRun{Run: event.RunID(child), Thread: child, Started: ptr(ev(t, started)), Caller: "c1", CallerEpoch: 1},
+		command.CreateRun{Run: event.RunID(child), Thread: child, Started: new(ev(t, started)), Caller: "c1", CallerEpoch: 1},
 		command.SetSlot{Run: "c1", Epoch: 1, Yield: true},
 		&command.ReleaseToWait{Run: "c1", Epoch: 1, Until: 1 << 40, Message: true, Calls: []childrun.CallID{childrun.CallOf("k")}},
-		command.CreateRun{Run: "c2", Thread: "c", Started: ptr(ev(t, started)), Enqueue: true},
+		command.CreateRun{Run: "c2", Thread: "c", Started: new(ev(t, started)), Enqueue: true},
 		command.AcquireLease{Run: "c1", Holder: "h", LeaseMs: 1000},
 		takes,
 		command.CancelRun{Run: "c1"},
 		&command.Subscribe{ID: "ready", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, URL: "u", Ready: &command.ReadyRuns{Agent: "a"}}},
-		&command.OwnedSubscribe{Subscribe: command.Subscribe{ID: "owned", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, URL: "u", Ready: new(command.ReadyRuns)}}})
-	clerk := &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}
+		&command.OwnedSubscribe{ID: "owned", Config: command.SubscriptionConfig{Type: command.SubscriptionWebhook, URL: "u", Ready: new(command.ReadyRuns)}})
+	clerk := &event.Sender{Key: "k", Sub: "s", Writes: true}
 	raises := batch(t, "o1", `{"type":"RUN_STARTED","threadId":"o"}`,
 		`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","expiresAt":"2100-01-01T00:00:00Z","metadata":{"runlog.needs":"write"}}]}}`)
 	raises.Sender = clerk
 	add(command.RaiseLevel{Level: command.LevelRetries}, raises,
 		command.PatchThread{Thread: "o", Patch: []byte(`{"title":"x"}`)},
-		command.CreateRun{Run: "o2", Thread: "o", Sender: clerk, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))},
+		command.CreateRun{Run: "o2", Thread: "o", Sender: clerk, Started: new(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"resolved"}]}}`))},
 		&command.OpenRunStream{Run: "o3", Sender: clerk},
 		batch(t, "o3", `{"type":"RUN_ERROR","message":"m"}`),
-		command.CreateRun{Run: "o4", Thread: "o3", Parent: "o3", Retry: true, Started: ptr(ev(t, started))},
+		command.CreateRun{Run: "o4", Thread: "o3", Parent: "o3", Retry: true, Started: new(ev(t, started))},
 		command.AcquireLease{Run: "o4", Holder: "h", LeaseMs: 1000, KnowsRetries: true},
 		&command.ClaimNewRuns{Holder: "h", LeaseMs: 1000, Runs: []command.NewRun{{Run: "w4"}}})
 	timed, deferred, copied := childrun.CallOf("timed").Thread("e"), childrun.CallOf("deferred").Thread("e"), childrun.CallOf("copied").Thread("e")
 	add(command.RaiseLevel{Level: command.LevelEndings},
-		command.CreateRun{Run: "e1", Thread: "e", Started: ptr(ev(t, started)), Holder: "h", LeaseMs: 1000, TimeoutMs: 4},
-		command.CreateRun{Run: event.RunID(timed), Thread: timed, Started: ptr(ev(t, started)), Caller: "e1", CallerEpoch: 1, TimeoutMs: 1000},
-		command.CreateRun{Run: event.RunID(deferred), Thread: deferred, Started: ptr(ev(t, started)), Caller: "e1", CallerEpoch: 1, DeferOn: event.EveryEnd},
+		command.CreateRun{Run: "e1", Thread: "e", Started: new(ev(t, started)), Holder: "h", LeaseMs: 1000, TimeoutMs: 4},
+		command.CreateRun{Run: event.RunID(timed), Thread: timed, Started: new(ev(t, started)), Caller: "e1", CallerEpoch: 1, TimeoutMs: 1000},
+		command.CreateRun{Run: event.RunID(deferred), Thread: deferred, Started: new(ev(t, started)), Caller: "e1", CallerEpoch: 1, DeferOn: event.EveryEnd},
 		batch(t, event.RunID(timed), `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`),
 		command.TimeOut{Run: "e1"},
 		command.EnforceCancel{Run: "e1", Epoch: 1, MaxBytes: 4096},
-		command.CreateRun{Run: "e2", Thread: "e", Parent: "e1", Retry: true, Force: true, Started: ptr(ev(t, started)),
+		command.CreateRun{Run: "e2", Thread: "e", Parent: "e1", Retry: true, Force: true, Started: new(ev(t, started)),
 			Deferred: []command.DeferredChild{{Run: event.RunID(copied), Started: ev(t, started), On: event.EveryEnd}}},
 		command.SetClock{AheadMs: 5},
 		&command.CreateKey{ID: "f", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{OnBusy: "enqueue"}}}})
 	job := childrun.CallOf("job").Thread("j")
 	add(command.RaiseLevel{Level: command.LevelJobs},
-		command.CreateRun{Run: "j0", Thread: "j0", Started: ptr(ev(t, started)), TakeoverMs: ptr(int64(1))},
+		command.CreateRun{Run: "j0", Thread: "j0", Started: new(ev(t, started)), TakeoverMs: new(int64(1))},
 		command.ExpireRun{Run: "j0", Tail: 1, MaxBytes: 4096},
-		command.CreateRun{Run: "j1", Thread: "j", Started: ptr(ev(t, started)), Job: event.Job{KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 9}},
+		command.CreateRun{Run: "j1", Thread: "j", Started: new(ev(t, started)), KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 9},
 		command.AcquireLease{Run: "j1", Holder: "h", LeaseMs: 1000},
-		command.SetAgent{Agent: "a", AgentPatch: event.AgentPatch{Concurrency: ptr(2), KeepWaiting: ptr(true)}},
+		command.SetAgent{Agent: "a", Concurrency: new(2), KeepWaiting: new(true)},
 		command.PauseAgents{Paused: true},
-		command.CreateRun{Run: event.RunID(job), Thread: job, Started: ptr(ev(t, started)), Caller: "j1", CallerEpoch: 1},
+		command.CreateRun{Run: event.RunID(job), Thread: job, Started: new(ev(t, started)), Caller: "j1", CallerEpoch: 1},
 		command.PauseAgents{},
 		&command.CreateKey{ID: "j", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{Priority: event.PriorityLow}}}})
 	plan := event.SchedulePlan{Cron: "@daily", Zone: "UTC", Input: []byte(`{}`)}
@@ -203,10 +203,10 @@ func hashedSteps(t *testing.T) []command.Command {
 	add(&command.PutSchedule{ID: "s", Plan: plan})
 	add(&command.FireSchedule{ID: "s", Version: uint64(len(steps)), Next: 5000, Run: &scheduled},
 		command.SetClock{AheadMs: 50},
-		&command.PutSchedule{ID: "owned", Plan: plan, Owner: command.ScheduleOwner{Key: "j", Revocable: true}, Paused: ptr(true)},
+		&command.PutSchedule{ID: "owned", Plan: plan, Owner: command.ScheduleOwner{Key: "j", Revocable: true}, Paused: new(true)},
 		command.RevokeKey{ID: "j"},
 		command.DeleteSchedule{ID: "s"})
-	add(command.CreateRun{Run: "g", Thread: "g", Started: ptr(ev(t, started))},
+	add(command.CreateRun{Run: "g", Thread: "g", Started: new(ev(t, started))},
 		command.AcquireLease{Run: "g", Holder: "h", LeaseMs: 1000},
 		command.GiveBack{Run: "g", Epoch: 1, Instance: command.InstanceOf("i"), Message: "no step a#1"},
 		command.FailGivenBack{Run: "g", Epoch: 1, Tail: 1, MaxBytes: 4096})
@@ -218,8 +218,8 @@ func hashedSteps(t *testing.T) []command.Command {
 		command.LeaderStart{Term: 2})
 	add(batch(t, "asker", started, `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`),
 		command.CancelWithInterrupts{Run: "asker"})
-	add(&command.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(5))}},
-		command.SetRetention{Retention: event.Retention{ForgetAfterMs: ptr(int64(1))}},
+	add(&command.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: new(int64(5))}},
+		command.SetRetention{ForgetAfterMs: new(int64(1))},
 		command.ForgetRun{Run: "g"},
 		command.ForgetPositions{Thread: stored.FingerprintOf("g")},
 		command.CreateRun{Run: "g", Thread: "g", Holder: "h", LeaseMs: 1000})
@@ -230,10 +230,10 @@ func hashedSteps(t *testing.T) []command.Command {
 	add(command.RaiseLevel{Level: command.LevelSafeDefaults},
 		command.CreateRun{Run: "tagged", Thread: "tagged", Holder: "h", LeaseMs: 1000})
 	records := batch(t, "tagged", started, `{"type":"RAW","source":"runlog.record","event":{"step":"clean#1","value":null}}`)
-	records.Epoch = ptr(event.Epoch(1_000_000_001)) // the first epoch after the restore
+	records.Epoch = new(event.Epoch(1_000_000_001)) // the first epoch after the restore
 	cleanup := childrun.CallOf("clean").Thread("tagged")
 	add(command.CreateRun{
-		Run: event.RunID(cleanup), Thread: cleanup, Started: ptr(ev(t, started)), Caller: "tagged", CallerEpoch: *records.Epoch,
+		Run: event.RunID(cleanup), Thread: cleanup, Started: new(ev(t, started)), Caller: "tagged", CallerEpoch: *records.Epoch,
 		DeferOn: event.EveryEnd, Append: &records.Batch,
 	})
 	return steps

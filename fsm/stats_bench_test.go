@@ -62,7 +62,7 @@ func BenchmarkStats(b *testing.B) {
 		{"by=metadata", event.StatsQuery{RunFilter: all, By: byCustomer}},
 		{"filter of one customer", event.StatsQuery{RunFilter: labelled("customer", "7")}},
 		{"filter of a tenth", event.StatsQuery{RunFilter: labelled("shard", "7")}},
-		{"filter of one agent", event.StatsQuery{RunFilter: event.RunFilter{Since: all.Since, Until: all.Until, Agent: "agent-7"}}},
+		{"filter of one agent", event.StatsQuery{Since: all.Since, Until: all.Until, Agent: "agent-7"}},
 		{"a customer of a tenant", event.StatsQuery{RunFilter: ofTenant}},
 		{"own values of one customer", event.StatsQuery{RunFilter: labelled("customer", "7"), OwnValues: true}},
 	} {

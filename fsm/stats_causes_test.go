@@ -74,7 +74,7 @@ func TestManyMessagesEndAPage(t *testing.T) {
 		}
 		m.doAt(event.Time(since+b), commands...)
 	}
-	q := event.StatsQuery{RunFilter: event.RunFilter{Since: new(event.Time(since))}, By: event.ByCause}
+	q := event.StatsQuery{Since: new(event.Time(since)), By: event.ByCause}
 	var sum event.Ranking
 	pages := 0
 	for isComplete := false; !isComplete; pages++ {

@@ -36,11 +36,11 @@ func TestSubtotalsAreWhatHappened(t *testing.T) {
 			t.Fatal(err)
 		}
 		change := pickOne(t, clockChanges...)
-		w := &workshop{conversations: conversations{t: t, packs: newPacksInMemory()}, now: change.at - 30*hourMs}
+		w := &workshop{t: t, packs: newPacksInMemory(), now: change.at - 30*hourMs}
 		w.m = openIndexed(t, dir, w.packs)
 		defer func() { w.m.close(t) }()
 		w.m.do(t, command.LeaderStart{Term: 1, ClusterID: "c"}, command.RaiseLevel{Level: event.LevelCurrent})
-		w.m.do(t, command.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		w.m.do(t, command.SetArchive{Enabled: new(true), KeepLocalMs: new(int64(0))})
 		since := w.now
 		for range rapid.IntRange(3, 12).Draw(t, "changes") {
 			w.change()
@@ -236,8 +236,8 @@ func (w *workshop) eventsOf(r *doneRun) (events []string) {
 
 func (w *workshop) query(since event.Time, zone string, by event.Grouping) event.StatsQuery {
 	q := event.StatsQuery{
-		RunFilter: event.RunFilter{Since: &since, Until: new(w.now + 1), Status: pickOne(w.t, "", "", "", event.StatusFailed)},
-		Interval:  pickOne(w.t, event.IntervalHour, event.IntervalDay), TimeZone: zone, By: by,
+		Since: &since, Until: new(w.now + 1), Status: pickOne(w.t, "", "", "", event.StatusFailed),
+		Interval: pickOne(w.t, event.IntervalHour, event.IntervalDay), TimeZone: zone, By: by,
 	}
 	if pickOne(w.t, false, true) {
 		q.Since = &pickOne(w.t, w.done...).started

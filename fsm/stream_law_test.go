@@ -48,7 +48,7 @@ func genStreamCommand(t *rapid.T) command.Command {
 func genCreateStream(t *rapid.T, name event.StreamName) command.Command {
 	c := &command.CreateStream{Name: name, ContentType: rapid.SampledFrom([]string{"", "text/plain", "text/plain"}).Draw(t, "type")}
 	if rapid.IntRange(0, 2).Draw(t, "ttl?") == 0 {
-		c.TTLSeconds = ptr(int64(rapid.IntRange(0, 4).Draw(t, "ttl")))
+		c.TTLSeconds = new(int64(rapid.IntRange(0, 4).Draw(t, "ttl")))
 	}
 	c.Closed = rapid.IntRange(0, 9).Draw(t, "closed") == 0
 	if rapid.Bool().Draw(t, "fork?") {

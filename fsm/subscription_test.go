@@ -115,7 +115,7 @@ func TestSubscriptionToAnExpiredStream(t *testing.T) {
 	t.Parallel()
 	config := command.SubscriptionConfig{Type: command.SubscriptionPullWake, Streams: []event.StreamName{"a"}, WakeStream: "wakes", LeaseMs: 1000}
 	everywhere(t, func(m *machine) {
-		m.doAt(noon, &command.Subscribe{ID: "early", Config: config}, &command.CreateStream{Name: "a", ExpiresAt: ptr(noon + 1), Messages: message("one")})
+		m.doAt(noon, &command.Subscribe{ID: "early", Config: config}, &command.CreateStream{Name: "a", ExpiresAt: new(noon + 1), Messages: message("one")})
 		m.doAt(noon+1, &command.Subscribe{ID: "late", Config: config})
 	}, func(m *machine, where string) {
 		if early, late := m.subscription(t, "early").Streams[0], m.subscription(t, "late").Streams[0]; early.Tail != 1 || late.Tail != 0 {

@@ -39,7 +39,7 @@ func TestProgressClearsSuspicion(t *testing.T) {
 	} {
 		for level, want := range map[event.Level]int{command.LevelRetries: c.before, command.LevelEndings: c.hosts, command.LevelIdleRuns: c.hosts} {
 			m := open(t, "")
-			m.do(t, command.RaiseLevel{Level: level}, command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
+			m.do(t, command.RaiseLevel{Level: level}, command.CreateRun{Run: "r", Thread: "t", Started: new(ev(t, started))})
 			hosts := 0
 			for ; hosts < survives; hosts++ {
 				pick := command.Pick{Run: "r", Epoch: event.Epoch(hosts), Company: 1}
@@ -70,10 +70,10 @@ func TestSuspicionIsStored(t *testing.T) {
 	t.Parallel()
 	everywhere(t, func(m *machine) {
 		m.doAt(noon, command.RaiseLevel{Level: command.LevelEndings})
-		m.do(t, command.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))}, command.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000},
+		m.do(t, command.CreateRun{Run: "r", Thread: "t", Started: new(ev(t, started))}, command.AcquireLease{Run: "r", Holder: "h", LeaseMs: 1000},
 			command.ExpireLease{Run: "r", Epoch: 1, Tail: 1}, &command.ClaimRuns{Holder: "g", LeaseMs: 1000, Picks: []command.Pick{{Run: "r", Epoch: 1}}})
 		cutOff := batch(t, "r", `{"type":"RAW","source":"runlog.record","event":{"step":"a","interrupted":true}}`)
-		cutOff.Epoch = ptr(event.Epoch(2))
+		cutOff.Epoch = new(event.Epoch(2))
 		m.do(t, cutOff)
 	}, func(m *machine, where string) {
 		want := command.Suspicion{Deaths: 1, LateDeaths: 1, Owed: 3, Streak: command.Streak{Deaths: 1, Last: noon}}

@@ -164,7 +164,7 @@ func TestInterrupts(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		m.flushNow(t)
-		refused(m, command.CreateRun{Run: "d", Thread: "t", Started: ptr(ev(t, resumingStart("resolved", "j", "i")))},
+		refused(m, command.CreateRun{Run: "d", Thread: "t", Started: new(ev(t, resumingStart("resolved", "j", "i")))},
 			event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "b"})
 	}, func(m *machine, where string) {
 		status(m, where, `i resolved a b {"for":"i"}`, `j pending a  `)
@@ -175,7 +175,7 @@ func TestInterrupts(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		m.do(t, batch(t, "a", inThread("a"), interruptedEnd("i", "j")))
 		m.do(t, batch(t, "b", resumingStart("resolved", "i", "j")), batch(t, "b", failed))
-		create := command.CreateRun{Run: "c", Thread: "t", Started: ptr(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
+		create := command.CreateRun{Run: "c", Thread: "t", Started: new(ev(t, resumingStart("cancelled", "i"))), Key: event.IdempotencyKey{1}}
 		if r := m.do(t, create)[0]; !r.Created {
 			t.Fatalf("%+v", r)
 		}
@@ -242,7 +242,7 @@ func TestThreadsByActivity(t *testing.T) {
 	everywhere(t, func(m *machine) {
 		for i := range 20 {
 			run := event.RunID(fmt.Sprintf("r%02d", i))
-			m.do(t, command.CreateRun{Run: run, Thread: event.ThreadID("t" + run), Started: ptr(ev(t, started))})
+			m.do(t, command.CreateRun{Run: run, Thread: event.ThreadID("t" + run), Started: new(ev(t, started))})
 			if i%3 > 0 {
 				m.do(t, batch(t, run, finished))
 			}

@@ -49,7 +49,7 @@ func coldState(t *testing.T, log *slog.Logger) *machine {
 		batch(t, "ended", inThread("ended"), interruptedEnd("i")),
 		command.CreateRun{Run: "held", Thread: "t", Parent: "ended", Holder: "h", LeaseMs: 5000},
 		command.CreateRun{Run: "free", Thread: "u"},
-		&command.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: ptr(int64(3600))},
+		&command.CreateStream{Name: "s", Messages: [][]byte{[]byte("1"), []byte("2"), []byte("3")}, TTLSeconds: new(int64(3600))},
 		&command.CreateStream{Name: "f", Fork: &command.Fork{Source: "s"}},
 		&command.CreateStream{Name: "g", Fork: &command.Fork{Source: "ended", OfRun: true}},
 	} {

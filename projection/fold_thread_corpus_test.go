@@ -44,7 +44,7 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 	if recorded {
 		least += 400
 	}
-	for _, line := range bytes.Split(bytes.TrimSpace(golden), []byte("\n")) {
+	for line := range bytes.SplitSeq(bytes.TrimSpace(golden), []byte("\n")) {
 		var thread struct{ Runs, Ends []string }
 		if err := json.Unmarshal(line, &thread); err != nil {
 			t.Fatal(err)

@@ -56,7 +56,7 @@ func TestThreads(t *testing.T) {
 			return &a.Files[len(a.Files)-1].Data
 		}
 		var events []json.RawMessage
-		for _, line := range bytes.Split(bytes.TrimSpace(*part("events")), []byte("\n")) {
+		for line := range bytes.SplitSeq(bytes.TrimSpace(*part("events")), []byte("\n")) {
 			events = append(events, line)
 		}
 		transcript := foldThread(KindTranscript, foldtest.Records(events))

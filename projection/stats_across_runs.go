@@ -174,7 +174,7 @@ func (tools *toolCounts) rowOf(name string) *toolStatistics {
 		tools.rest.Rest = true
 		return &tools.rest
 	}
-	tool := &toolStatistics{ToolStats: event.ToolStats{Name: name}}
+	tool := &toolStatistics{Name: name}
 	put(&tools.byName, name, tool)
 	tools.bytes += chat.Overhead + len(name)
 	return tool

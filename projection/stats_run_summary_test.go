@@ -214,7 +214,7 @@ const storedSummary = "\x01\x02Hi\x00\x03Why\x02\x01\xac\x02\x07\x01\x00\x00\x00
 
 func TestStoredSummary(t *testing.T) {
 	s := RunSummary{
-		Summary:     event.Summary{Title: "Hi", ToolCalls: 2, FailedToolCalls: 1, InputTokens: 300, OutputTokens: 7},
+		Title: "Hi", ToolCalls: 2, FailedToolCalls: 1, InputTokens: 300, OutputTokens: 7,
 		threadTitle: "Why", waiting: []waitingCall{{call: 9}}, Late: []LateResult{{Call: 8, Failed: true}},
 	}
 	if got := string(s.Encode()); got != storedSummary {

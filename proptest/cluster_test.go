@@ -122,7 +122,7 @@ func propose(c *testcluster.Cluster, run event.RunID, seq uint64, raw string, rn
 	if err != nil {
 		panic(err)
 	}
-	a := &command.Append{Batch: event.Batch{Run: run, Events: []event.Event{e}, Producer: &event.Producer{ID: "p", Seq: seq}}}
+	a := &command.Append{Run: run, Events: []event.Event{e}, Producer: &event.Producer{ID: "p", Seq: seq}}
 	a.BodyHash = command.HashBody(a.Events)
 	res, err := n.Propose(context.Background(), a)
 	if err != nil {

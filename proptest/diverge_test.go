@@ -134,5 +134,5 @@ func oneEvent(t *testing.T, raw string) *command.Append {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &command.Append{Batch: event.Batch{Run: "r", Events: []event.Event{e}}}
+	return &command.Append{Run: "r", Events: []event.Event{e}}
 }

@@ -41,7 +41,7 @@ func drawRun(t *rapid.T) event.RunID {
 }
 
 func drawAppend(t *rapid.T, m *model) *command.Append {
-	a := &command.Append{Batch: event.Batch{Run: drawRun(t)}}
+	a := &command.Append{Run: drawRun(t)}
 	r := m.runs[a.Run]
 	if (r == nil || len(r.events) == 0) && rapid.IntRange(0, 4).Draw(t, "no start?") > 0 {
 		a.Events = append(a.Events, parse(t, `{"type":"RUN_STARTED"}`))

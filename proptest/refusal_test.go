@@ -36,8 +36,6 @@ func (noReader) Roster() *command.Roster { return &command.Roster{Level: event.L
 
 type noCluster struct{ gateway.Cluster }
 
-func ptr[T any](v T) *T { return &v }
-
 // TestRefusalsCrossTheWire: each refusal of Apply goes through the gateway's table and HTTP, and the client
 // returns the same value. The same is true for the errors of the cluster.
 func TestRefusalsCrossTheWire(t *testing.T) {
@@ -64,7 +62,7 @@ func TestRefusalsCrossTheWire(t *testing.T) {
 		event.CodeKeyConflict:      &event.KeyConflict{RunID: "r"},
 		event.CodeProducerConflict: &event.ProducerConflict{Seq: 8}, event.CodeTooManyProducers: &event.TooManyProducers{Limit: 1024},
 		event.CodeInvalidEvent: &event.InvalidEvent{Index: 2, Reason: "because"}, event.CodeRunExists: &event.RunExists{Run: &event.Run{RunID: "r", ThreadID: "t"}},
-		event.CodeThreadBusy: &event.ThreadBusy{ActiveRunID: "r"}, event.CodeLeaseHeld: &event.LeaseHeld{Holder: "h", ExpiresInMs: ptr(int64(5))},
+		event.CodeThreadBusy: &event.ThreadBusy{ActiveRunID: "r"}, event.CodeLeaseHeld: &event.LeaseHeld{Holder: "h", ExpiresInMs: new(int64(5))},
 		event.CodeDiverged: &event.Diverged{Offset: 7, Stored: json.RawMessage(`{"a":1}`), Replayed: json.RawMessage(`{"a":2}`), Field: "a", Hint: "h"},
 		event.CodeTooLarge: &event.TooLarge{What: "w", Limit: 1}, event.CodeOffsetOutOfRange: &event.OffsetOutOfRange{Offset: 9, Tail: 3},
 	}

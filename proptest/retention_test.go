@@ -21,7 +21,7 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 		const runs, kept = 900, 7
 		for i := 0; i < runs; i += 100 {
 			proposeAll(t, c, func(k int) command.Command {
-				a := &command.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", i+k))}}
+				a := &command.Append{Run: event.RunID(fmt.Sprint("r", i+k))}
 				for _, raw := range []string{`{"type":"RUN_STARTED"}`, `{"type":"RUN_FINISHED"}`} {
 					e, err := event.ParseEvent([]byte(raw))
 					if err != nil {
@@ -34,7 +34,7 @@ func TestPurgeThroughLeaderChanges(t *testing.T) {
 		}
 		most := int64(kept)
 		proposeAll(t, c, func(int) command.Command { return command.CreateRun{Run: "open", Thread: "open"} }, 1)
-		proposeAll(t, c, func(int) command.Command { return command.SetRetention{Retention: event.Retention{MaxRuns: &most}} }, 1)
+		proposeAll(t, c, func(int) command.Command { return command.SetRetention{MaxRuns: &most} }, 1)
 		left := func(i int) int {
 			page, _, err := c.Node(i).State.Runs(t.Context(), event.RunQuery{Limit: 1000})
 			if err != nil {

@@ -173,7 +173,7 @@ func (s *story) away(p *host, h *client.Handle, pos int, abandoned bool) departu
 	case 2, 3:
 		return s.awayWriting(p, h, pos, kind == 2)
 	case 4:
-		if err := h.Release(context.Background(), ptr[int64](60_000)); err != nil {
+		if err := h.Release(context.Background(), new(int64(60_000))); err != nil {
 			s.t.Errorf("%s: release: %v", s.id, err)
 		}
 		return departure{at: now.Add(-takeoverLease), wake: func() { s.zombie(p, h) }}
@@ -276,7 +276,7 @@ func (s *story) zombie(p *host, h *client.Handle) {
 			}, nil)
 			return err
 		},
-		"release": func() error { return p.Release(ctx, s.id, epoch, ptr[int64](0)) },
+		"release": func() error { return p.Release(ctx, s.id, epoch, new(int64(0))) },
 	}
 	var names []string
 	for name := range tries {

@@ -150,7 +150,7 @@ func (l *threadLaw) begin(t *rapid.T) command.Command {
 		list += fmt.Sprintf(`{"interruptId":%q,"status":"resolved","payload":%q}`, a, id)
 	}
 	raw := fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"t","input":{"resume":[%s]}}`, list)
-	return &command.Append{Batch: event.Batch{Run: id, Events: []event.Event{parse(t, raw)}}}
+	return &command.Append{Run: id, Events: []event.Event{parse(t, raw)}}
 }
 
 func (l *threadLaw) beginTwo(t *rapid.T) {
@@ -196,7 +196,7 @@ func (l *threadLaw) end(t *rapid.T) {
 	case "i", "j":
 		raw = fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"r"}]}}`, how)
 	}
-	if res := l.apply(t, &command.Append{Batch: event.Batch{Run: r.id, Events: []event.Event{parse(t, raw)}}}); res[0].Refusal != nil {
+	if res := l.apply(t, &command.Append{Run: r.id, Events: []event.Event{parse(t, raw)}}); res[0].Refusal != nil {
 		t.Fatal(res[0].Refusal)
 	}
 	l.model.end(r, how)

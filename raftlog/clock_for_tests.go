@@ -3,6 +3,7 @@ package raftlog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/runlog/runlog/event"
@@ -56,9 +57,9 @@ func (s *Skipper) Skip(ctx context.Context, ms int64) error {
 func (s *Skipper) SkippedMs(at event.Time) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := len(s.skips) - 1; i >= 0; i-- {
-		if s.skips[i].to <= at {
-			return s.skips[i].sumMs
+	for _, v := range slices.Backward(s.skips) {
+		if v.to <= at {
+			return v.sumMs
 		}
 	}
 	return 0

@@ -169,7 +169,7 @@ func (c *cluster) settle() {
 }
 
 func appendOf(run event.RunID, raws ...string) *command.Append {
-	a := &command.Append{Batch: event.Batch{Run: run}}
+	a := &command.Append{Run: run}
 	for _, r := range raws {
 		a.Events = append(a.Events, event.Event{Raw: []byte(r)})
 	}

@@ -143,7 +143,7 @@ func TestExportStopsBeforeTheDiskIsFull(t *testing.T) {
 	t.Parallel()
 	free := uint64(900)
 	e := &exporter{disk: func() diskspace.Reading {
-		return diskspace.Reading{Free: free, Marks: diskspace.Marks{Low: 1000, Full: 500}}
+		return diskspace.Reading{Free: free, Low: 1000, Full: 500}
 	}}
 	var file bytes.Buffer
 	w := spaceWriter{&file, e}

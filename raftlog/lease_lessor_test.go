@@ -118,7 +118,7 @@ func (l *leasing) create(id event.RunID, leaseMs, takeoverMs int64) {
 
 func (l *leasing) append(id event.RunID, epoch event.Epoch) command.Result {
 	l.t.Helper()
-	a := &command.Append{Batch: event.Batch{Run: id, Epoch: &epoch, Events: []event.Event{parsed(l.t, `{"type":"CUSTOM","name":"n","value":1}`)}}}
+	a := &command.Append{Run: id, Epoch: &epoch, Events: []event.Event{parsed(l.t, `{"type":"CUSTOM","name":"n","value":1}`)}}
 	return l.propose(a)
 }
 

@@ -104,8 +104,8 @@ func Open(cfg Config) (n *Node, err error) {
 	ctx, stop := context.WithCancel(context.Background())
 	n = &Node{
 		cfg: cfg, id: raft.ServerID(cfg.NodeID), logger: cfg.Logger, state: cfg.State, metrics: newMetrics(),
-		opened:       make(chan struct{}),
-		closeSignals: closeSignals{closing: ctx.Done(), abort: make(chan struct{})}, stop: stop,
+		opened:  make(chan struct{}),
+		closing: ctx.Done(), abort: make(chan struct{}), stop: stop,
 	}
 	n.failure = &failure{dir: cfg.Dir, notify: cfg.Fatal, logger: n.logger}
 	n.snapshotSpace = &snapshotSpace{disk: cfg.Disk, closing: n.closing, logger: n.logger}

@@ -85,7 +85,7 @@ func pauseLeader(t *testing.T, ask func(*service) (uint64, error)) {
 		c.fabric.Isolate(raft.ServerAddress(c.nodes[old].id))
 		next, other := (old+1)%3, (old+2)%3
 		to := raft.ServerAddress(c.nodes[next].id)
-		err := c.nodes[other].network.Raft().TimeoutNow(raft.ServerID(to), to, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, &raft.TimeoutNowResponse{})
+		err := c.nodes[other].network.Raft().TimeoutNow(raft.ServerID(to), to, &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}, &raft.TimeoutNowResponse{})
 		if err != nil {
 			t.Fatal(err)
 		}

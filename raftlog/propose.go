@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/command"
 )
 
@@ -78,7 +77,7 @@ func (c *committer) admitAppends(appends ...*command.Append) (size int, err erro
 	}
 	if err = c.admission.enter(len(appends), size); err != nil {
 		for _, a := range appends { // the lessor needs no events
-			c.lessor.renewRejected(command.Encode(nil, &command.Append{Batch: event.Batch{Run: a.Run, Epoch: a.Epoch}}))
+			c.lessor.renewRejected(command.Encode(nil, &command.Append{Run: a.Run, Epoch: a.Epoch}))
 		}
 	}
 	return size, err

@@ -34,7 +34,7 @@ func TestRun(t *testing.T) {
 		if start == 0 {
 			_, err = cl.CreateRun(ctx, client.NewRun{RunID: "r"})
 		} else {
-			_, err = cl.Run(ctx, "r", client.View{Read: client.Read{Linearizable: true}})
+			_, err = cl.Run(ctx, "r", client.View{Linearizable: true})
 		}
 		stop()
 		if stopped := <-ended; err != nil || stopped != nil {

@@ -16,7 +16,7 @@ func (agent Agent) execute(ctx context.Context) error {
 	x, run := s.execution, s.execution.handle.Run()
 	if x.claimed != nil && x.claimed.Metadata == nil {
 		err = x.writer.retry(func(ctx context.Context) error {
-			stored, err := x.handle.Client().Run(ctx, run.RunID, client.View{Read: client.Read{Linearizable: true}})
+			stored, err := x.handle.Client().Run(ctx, run.RunID, client.View{Linearizable: true})
 			run.Metadata = stored.Metadata
 			return err
 		})

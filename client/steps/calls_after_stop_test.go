@@ -137,7 +137,7 @@ func TestHangingAgentHoldsUpNoStop(t *testing.T) {
 				for id := range agents {
 					s.create(id, client.NewRun{})
 				}
-				v := s.serve(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: 2 * time.Second}}, func(ctx context.Context, run event.Run) error {
+				v := s.serve(steps.Host{Drain: drain, DrainWithin: 2 * time.Second}, func(ctx context.Context, run event.Run) error {
 					return agents[run.RunID](ctx)
 				})
 				time.Sleep(time.Second)

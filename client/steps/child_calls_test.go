@@ -143,7 +143,7 @@ func TestLargeResultReachesCallerAndReaders(t *testing.T) {
 	tier.Large(t)
 	report := strings.Repeat("x", 1_500_000)
 	onStage(t, func(s *stage) {
-		v := s.serve(steps.Host{Config: steps.Config{Result: true}}, func(ctx context.Context, _ event.Run) error { return steps.Return(ctx, report) })
+		v := s.serve(steps.Host{Result: true}, func(ctx context.Context, _ event.Run) error { return steps.Return(ctx, report) })
 		s.host(nil, func(ctx context.Context) error {
 			s.wantLines([]string{must(steps.Call[string](ctx, "child", steps.Child{}))}, report)
 			return nil

@@ -42,7 +42,7 @@ func checkInterrupts(x *execution, notes []note) {
 			return
 		}
 		// An earlier host or run can have made the call. So search the conversation up to this run, its branch.
-		branch, err := x.handle.Client().Branch(x.writer.ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		branch, err := x.handle.Client().Branch(x.writer.ctx, x.handle.Run().RunID, client.View{Linearizable: true})
 		if err == nil && !slices.ContainsFunc(branch.Messages, func(m client.Message) bool {
 			return slices.ContainsFunc(m.ToolCalls, func(c client.MessageCall) bool { return c.ID == interrupt.ToolCallID })
 		}) {

@@ -55,7 +55,7 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 func TestAnAgentGetsTheMetadataOfItsRun(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
-		host := s.serve(steps.Host{Agent: "a", Config: steps.Config{Result: true}}, func(ctx context.Context, run event.Run) error {
+		host := s.serve(steps.Host{Agent: "a", Result: true}, func(ctx context.Context, run event.Run) error {
 			if run.CallerRunID != "" {
 				return steps.Return(ctx, []any{run.Agent, run.Metadata})
 			}

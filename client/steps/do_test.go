@@ -182,7 +182,7 @@ func TestFailedToolIsMarked(t *testing.T) {
 			_, _ = steps.Tool(ctx, "fails", returning("", errors.New("no")))
 			return nil
 		})
-		calls := must(s.client.Tools(s.Context(), s.run, client.View{Read: client.Read{Linearizable: true}})).ToolCalls
+		calls := must(s.client.Tools(s.Context(), s.run, client.View{Linearizable: true})).ToolCalls
 		if len(calls) != 2 || calls[0].Failed || !calls[1].Failed {
 			s.Errorf("%+v", calls)
 		}

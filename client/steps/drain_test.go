@@ -37,7 +37,7 @@ func TestDrainEndsOnTimeBesideSilentNodes(t *testing.T) {
 					return response, err
 				})
 				drain, began := make(chan struct{}), make(chan struct{})
-				v := s.serve(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: 2 * time.Second}}, func(ctx context.Context, _ event.Run) error {
+				v := s.serve(steps.Host{Drain: drain, DrainWithin: 2 * time.Second}, func(ctx context.Context, _ event.Run) error {
 					_, err := steps.Do(ctx, "slow", func(ctx context.Context, step *steps.Step) (any, error) {
 						close(began)
 						return lasting(time.Hour)(ctx, step)

@@ -20,7 +20,7 @@ func ExampleHost_Serve() {
 	}
 	term, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	host := steps.Host{Agent: "support", Concurrency: 8, Config: steps.Config{Drain: term.Done()}}
+	host := steps.Host{Agent: "support", Concurrency: 8, Drain: term.Done()}
 	err = host.Serve(context.Background(), c, func(ctx context.Context, _ event.Run) error {
 		history, err := steps.History(ctx)
 		if err != nil {

@@ -90,6 +90,6 @@ func (x *execution) stoppedByHost() bool { return x.hostCtx.Err() != nil || x.co
 // timedOut reports whether the cluster has stopped the run because of its timeout. A host sees a timeout as a cancel. It
 // is false if the run cannot be read.
 func (x *execution) timedOut(ctx context.Context) bool {
-	run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+	run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Linearizable: true})
 	return err == nil && (run.StoppedBy == event.StopTimeout || run.Error != nil && run.Error.Code == event.CodeRunTimeout)
 }

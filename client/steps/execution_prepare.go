@@ -42,7 +42,7 @@ func (x *execution) readRequest(ctx context.Context) (err error) {
 	c, run := x.handle.Client(), x.handle.Run()
 	if run.RetryOf != "" && x.claimed == nil {
 		// A retry has the creator and the input of its first run. A claim would have brought those.
-		if run, err = c.Run(ctx, firstRun(run), client.View{Read: client.Read{Linearizable: true}}); err != nil {
+		if run, err = c.Run(ctx, firstRun(run), client.View{Linearizable: true}); err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,7 @@ func (s *stage) replace(ctx context.Context) error {
 	return ctx.Err()
 }
 
-var fresh = client.View{Read: client.Read{Linearizable: true}}
+var fresh = client.View{Linearizable: true}
 
 func (s *stage) state() event.Run { return must(s.client.Run(s.Context(), s.run, fresh)) }
 

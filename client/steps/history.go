@@ -119,7 +119,7 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 	}
 	var branch client.SummarizedBranch
 	if summarized != nil {
-		branch, err = c.SummarizedBranch(ctx, summarized.RunID, client.SummaryQuery{View: client.View{At: &summarized.Offset, Read: fresh}})
+		branch, err = c.SummarizedBranch(ctx, summarized.RunID, client.SummaryQuery{At: &summarized.Offset, Read: fresh})
 	} else {
 		// The offset 1 includes only RUN_STARTED, which has the user's message, and nothing that a host has written. A retry has
 		// the conversation and the input of the run that has failed first (firstRun).
@@ -138,7 +138,7 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 
 // readInput returns the RunAgentInput of a run, or nil.
 func readInput(ctx context.Context, c *client.Client, id event.RunID) (json.RawMessage, error) {
-	page, err := c.Events(ctx, id, client.EventsQuery{Limit: 1, Read: client.Read{Linearizable: true}})
+	page, err := c.Events(ctx, id, client.EventsQuery{Limit: 1, Linearizable: true})
 	if err != nil || len(page.Records) == 0 {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func TestBranchPages(t *testing.T) {
 				fmt.Sprintf(`[{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"u%d","role":"user","content":"%[1]d"}]}},{"type":"RUN_FINISHED"}]`, n))
 		}
 		c, got := cluster.Client(client.Config{}), ""
-		q := client.PageQuery{Turns: 2, View: client.View{Read: client.Read{Linearizable: true}}}
+		q := client.PageQuery{Turns: 2, Linearizable: true}
 		for more := true; more; more = q.Before != "" {
 			page, err := c.BranchPage(t.Context(), "r4", q)
 			if err != nil {

@@ -134,7 +134,7 @@ func needsEvents(run event.Run, toolOutcomes map[event.Offset]*record, earlier [
 
 // readEvents gives the outcomes of tools their values. It also finds the tool calls, and the spans (messages and calls) that are open.
 func (j *journal) readEvents(ctx context.Context, c *client.Client, id event.RunID, toolOutcomes map[event.Offset]*record) error {
-	q := client.EventsQuery{Limit: 10_000, Read: client.Read{Linearizable: true}}
+	q := client.EventsQuery{Limit: 10_000, Linearizable: true}
 	for {
 		page, next, err := c.EventsWithoutRecords(ctx, id, q)
 		if err != nil {

@@ -51,7 +51,7 @@ func Prompt(ctx context.Context, format string, o PromptOptions) (client.Prompt,
 	// Head is the run with the user's message. For a retry, that is the first of the failed runs.
 	q := client.PromptQuery{
 		Head: firstRun(run), Format: format, Model: o.Model, MaxChars: o.MaxChars, ToolErrors: true,
-		ResultsHead: resultsEnd.RunID, ResultsAt: resultsEnd.At, Read: client.Read{Linearizable: true},
+		ResultsHead: resultsEnd.RunID, ResultsAt: resultsEnd.At, Linearizable: true,
 	}
 	if x.summarized != nil {
 		// The agent uses [Summarize], which has prepared the conversation before the agent started. Read the prompt at that
@@ -79,7 +79,7 @@ type position struct {
 // readPosition returns the run's present tail.
 func readPosition(x *execution) (p position, err error) {
 	err = x.writer.retry(func(ctx context.Context) error {
-		run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Linearizable: true})
 		p = position{run.RunID, run.Tail}
 		return err
 	})

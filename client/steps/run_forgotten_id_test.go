@@ -20,7 +20,7 @@ func TestRunWithAForgottenID(t *testing.T) {
 				s.Fatalf("epoch %d: %v", h.Epoch(), err)
 			}
 			for _, c := range []command.Command{
-				command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, command.DeleteRun{Run: s.run}, command.ForgetRun{Run: s.run},
+				command.SetRetention{ForgetAfterMs: new(int64)}, command.DeleteRun{Run: s.run}, command.ForgetRun{Run: s.run},
 			} {
 				if _, err := s.cluster.Node(s.cluster.Leader()).Propose(s.Context(), c); err != nil && !errors.Is(err, event.ErrStaleVerdict) {
 					s.Fatal(err)

@@ -63,7 +63,7 @@ func TestADrainEndsDuringALongOutage(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(s *stage) {
 		drain := make(chan struct{})
-		host, _ := s.payInOutage(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: time.Second}})
+		host, _ := s.payInOutage(steps.Host{Drain: drain, DrainWithin: time.Second})
 		close(drain)
 		s.wantServed(host)
 	})

@@ -77,7 +77,7 @@ func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Ru
 	})
 	for ctx.Err() == nil {
 		// An urgent request does not wait in the client's queue of requests.
-		run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Linearizable: true})
 		// While the cluster cannot be reached, keep waiting, because other work may depend on it.
 		if !waits(run) && !isTransient(err) {
 			return

@@ -203,7 +203,7 @@ func TestDrain(t *testing.T) {
 		for _, id := range []event.RunID{"r", "last-step", "too-slow"} {
 			s.create(id, client.NewRun{})
 		}
-		v := s.serve(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: 10 * time.Second}}, agent)
+		v := s.serve(steps.Host{Drain: drain, DrainWithin: 10 * time.Second}, agent)
 		for range 3 {
 			await.Receive(s, "a first step", began)
 		}
@@ -348,7 +348,7 @@ func TestRunThatAHostCannotBeginIsNotClaimedInALoop(t *testing.T) {
 		s.create("r", client.NewRun{})
 		must(s.client.Append(s.Context(), event.Batch{Run: "r", Events: []event.Event{{Raw: []byte(`{"type":"RAW","event":1}`)}}})) // so the host must read
 		s.handle("/records", func(*http.Request, sender) (*http.Response, error) { return problem(http.StatusForbidden, "forbidden") })
-		v := s.serve(steps.Host{LeaseMs: 1000, Config: steps.Config{MaxTakeovers: 2}}, doNothing)
+		v := s.serve(steps.Host{LeaseMs: 1000, MaxTakeovers: 2}, doNothing)
 		s.wantStatus("r", event.StatusFailed)
 		s.close(v)
 		if run := s.state(); run.Error.Code != "too_many_takeovers" || run.Epoch > 5 {

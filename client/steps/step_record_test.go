@@ -68,7 +68,7 @@ func TestFailureAndResultOfAClaimedRun(t *testing.T) {
 			return resp, nil
 		}))
 		s.create("r", client.NewRun{})
-		v := s.serve(steps.Host{Config: steps.Config{Result: true}}, func(ctx context.Context, run event.Run) error {
+		v := s.serve(steps.Host{Result: true}, func(ctx context.Context, run event.Run) error {
 			if run.RetryOf == "" {
 				return fmt.Errorf("%s: %w", strings.Repeat("€", 20_000), &fs.PathError{Op: "open", Path: "x", Err: io.EOF})
 			}

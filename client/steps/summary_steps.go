@@ -111,7 +111,7 @@ func (s *summaries) store(ctx context.Context, step *Step, due *client.NextSumma
 // says whether a further summary is due.
 func (s *summaries) read(askIfDue bool) (branch client.SummarizedBranch, err error) {
 	// A retry has no input of its own. Its conversation is that of the first run that it continues.
-	run, q := firstRun(s.x.handle.Run()), client.SummaryQuery{View: client.View{Read: client.Read{Linearizable: true}}}
+	run, q := firstRun(s.x.handle.Run()), client.SummaryQuery{Linearizable: true}
 	switch claimed := s.x.claimed; {
 	case s.newest != nil:
 		// This run has stored a summary, so the conversation ends after that event.

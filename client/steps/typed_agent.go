@@ -72,7 +72,7 @@ func (a TypedAgent[In, Out]) CreateRun(ctx context.Context, c *client.Client, in
 
 // Result is [client.Client.Result] for a run of this agent. It rejects the run of another one.
 func (a TypedAgent[In, Out]) Result(ctx context.Context, c *client.Client, id event.RunID) (result Out, err error) {
-	run, err := c.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}})
+	run, err := c.Run(ctx, id, client.View{Linearizable: true})
 	if err != nil {
 		return result, err
 	}

@@ -229,7 +229,7 @@ func TestDrainReleasesRunsThatOnlyWait(t *testing.T) {
 			s.create(id, client.NewRun{})
 		}
 		drain := make(chan struct{})
-		v := s.serve(steps.Host{Config: steps.Config{Drain: drain}}, func(ctx context.Context, run event.Run) error { return agents[run.RunID](ctx) })
+		v := s.serve(steps.Host{Drain: drain}, func(ctx context.Context, run event.Run) error { return agents[run.RunID](ctx) })
 		time.Sleep(time.Second)
 		close(drain)
 		s.wantWait("short", event.WaitTime)

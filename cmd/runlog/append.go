@@ -155,7 +155,7 @@ func (a *appender) createRun(ctx context.Context, batch []eventfile.Entry) error
 	for i := range batch {
 		if reason := walk.Take(&batch[i].Event.Header); reason != "" {
 			// The batch is invalid as a beginning. That is an error only if the run does not exist yet.
-			if _, err := a.cl.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}}); errors.Is(err, event.ErrRunNotFound) {
+			if _, err := a.cl.Run(ctx, id, client.View{Linearizable: true}); errors.Is(err, event.ErrRunNotFound) {
 				return &event.InvalidEvent{Index: i, Reason: reason}
 			}
 			break // the batch may continue a run that exists, so the cluster decides

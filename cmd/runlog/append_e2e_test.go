@@ -25,7 +25,7 @@ func TestManyAppendCalls(t *testing.T) {
 		all.Go(func() {
 			for range calls {
 				// To parse a command line takes much longer than the call itself.
-				call := appendCmd{RunID: "r", File: "-", Connection: cli.Connection{Server: []string{url}}, Batch: 1}
+				call := appendCmd{RunID: "r", File: "-", Server: []string{url}, Batch: 1}
 				if err := call.Run(t.Context(), &cli.Terminal{In: strings.NewReader(customEvent + customEvent)}); err != nil {
 					t.Error(err)
 					return

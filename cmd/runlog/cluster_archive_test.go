@@ -11,7 +11,7 @@ func TestPrintArchiveWithProblems(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	err := printArchive(&out, &event.ArchiveStatus{
-		ArchiveSetting: event.ArchiveSetting{Enabled: true}, URL: "s3://b/p", BackedUpIndex: 7, BackupLagMs: 1500,
+		Enabled: true, URL: "s3://b/p", BackedUpIndex: 7, BackupLagMs: 1500,
 		BaseAt: new(event.Time(0)), OldestErasureAt: new(event.Time(60_000)), ArchivedRuns: 5, Packs: 3, Bytes: 900,
 		DamagedPacks: 1, InheritedPacks: 2, Problem: event.CodeArchiveDamaged, ProblemDetail: "packs/1-1 is missing", Warnings: []string{"versions"},
 	})

@@ -106,7 +106,7 @@ func (w *numbered) readBack(n supervise.Node) {
 	w.t.Helper()
 	cl, err := client.New(client.Config{Servers: []string{n.URL()}, RetryFor: await.Limit})
 	check(w.t, err)
-	page, err := cl.Events(w.t.Context(), "r", client.EventsQuery{Read: client.Read{Linearizable: true}})
+	page, err := cl.Events(w.t.Context(), "r", client.EventsQuery{Linearizable: true})
 	check(w.t, err)
 	if len(page.Records) != w.n+2 || !page.Ended { // RUN_STARTED and RUN_FINISHED around them
 		w.t.Fatalf("%s has %d events", n.ID, len(page.Records))

@@ -36,8 +36,7 @@ func (c *replayCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return fmt.Errorf("%w; nothing was written", err)
 	}
 	r, err := cl.Replay(ctx, c.RunID, event.Epoch(c.Epoch), func() (io.ReadCloser, error) { return in, nil }, nil)
-	var broken *eventfile.LineError
-	if errors.As(err, &broken) {
+	if _, ok := errors.AsType[*eventfile.LineError](err); ok {
 		return fmt.Errorf("%w; the events before it are in the run. Correct the line and replay the whole input again", err)
 	}
 	if err != nil {

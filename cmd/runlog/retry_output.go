@@ -42,15 +42,16 @@ func (c *retryCmd) print(t *cli.Terminal, r retryResult) error {
 	case outcomeRefused:
 		line += ": refused: " + r.Detail
 	}
-	text := cli.OneLine(line)
+	var text strings.Builder
+	text.WriteString(cli.OneLine(line))
 	for _, id := range r.Passed {
-		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key"
+		text.WriteString("\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key")
 	}
 	if r.Kept != nil {
-		text += "\n  " + keptLine(r.Kept, r.Retry) +
-			"\n  with --retry-kept, a step that has lost a race runs again, too: check that no fallback has done its work"
+		text.WriteString("\n  " + keptLine(r.Kept, r.Retry) +
+			"\n  with --retry-kept, a step that has lost a race runs again, too: check that no fallback has done its work")
 	}
-	_, err := fmt.Fprintln(t.Out, text)
+	_, err := fmt.Fprintln(t.Out, text.String())
 	return err
 }
 

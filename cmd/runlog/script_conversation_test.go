@@ -157,7 +157,7 @@ func (t *tab) load(ctx context.Context, cl *client.Client) (done bool, err error
 func (t *tab) count(runs int) (missed, doubled int) {
 	for i := range runs {
 		times := map[string]int{}
-		for _, word := range strings.Fields(t.shown[fmt.Sprintf("m%d", i)]) {
+		for word := range strings.FieldsSeq(t.shown[fmt.Sprintf("m%d", i)]) {
 			times[word]++
 		}
 		for w := range wordsPerRun {

@@ -40,7 +40,7 @@ func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, tree)
 	}
 	// The next two reads can reach another node. It must have at least the events from which the tree was made.
-	same := client.View{Read: client.Read{MinOffset: tree.Tail}}
+	same := client.View{MinOffset: tree.Tail}
 	run, err := cl.Run(ctx, c.RunID, same)
 	if err != nil {
 		return err

@@ -72,7 +72,7 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 	}
 	// Read the thread without its messages, only to learn whether it has a run. A command that follows the thread goes on after an
 	// error here.
-	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Limit: 1, Messages: new(int), Read: client.Read{Linearizable: true}})
+	thread, err := cl.Thread(ctx, c.Thread, client.ThreadQuery{Limit: 1, Messages: new(int), Linearizable: true})
 	if err != nil && !c.Follow {
 		return err
 	}

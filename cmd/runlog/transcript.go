@@ -242,7 +242,7 @@ type view struct {
 }
 
 func (v *view) view() client.View {
-	r := client.View{Read: client.Read{Linearizable: v.Linearizable}}
+	r := client.View{Linearizable: v.Linearizable}
 	if v.At != nil {
 		at := event.Offset(*v.At)
 		r.At = &at

@@ -19,7 +19,7 @@ func (w *wireDecoder) sender() *event.Sender {
 	if !w.Flag() {
 		return nil
 	}
-	return &event.Sender{Creator: event.Creator{Key: event.KeyID(w.Text()), Sub: w.Text()}, Writes: w.Flag()}
+	return &event.Sender{Key: event.KeyID(w.Text()), Sub: w.Text(), Writes: w.Flag()}
 }
 
 // A "signed" kind of command has the encoding of the plain kind, followed by an [event.Sender]. It has no cryptographic signature.

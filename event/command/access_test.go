@@ -13,17 +13,17 @@ import (
 
 func someGrants() []event.Grant {
 	return []event.Grant{
-		{May: []event.Verb{event.MayRead, event.MayWrite, event.MayCreate, event.MayDelete}, Prefix: ptr("acme:")}, {May: []event.Verb{event.MayRead}, Prefix: ptr("")},
-		{May: []event.Verb{event.MayRead}, Thread: "acme:42"}, {May: []event.Verb{event.MayRead, event.MayWrite}, Run: "acme:job-1", Epoch: ptr(event.Epoch(3))},
+		{May: []event.Verb{event.MayRead, event.MayWrite, event.MayCreate, event.MayDelete}, Prefix: new("acme:")}, {May: []event.Verb{event.MayRead}, Prefix: new("")},
+		{May: []event.Verb{event.MayRead}, Thread: "acme:42"}, {May: []event.Verb{event.MayRead, event.MayWrite}, Run: "acme:job-1", Epoch: new(event.Epoch(3))},
 		{May: []event.Verb{event.MayWrite}, Stream: "acme:s/1"}, {May: []event.Verb{event.MayKeys, event.MayObserve, event.MayBackup, event.MayOperate}},
 	}
 }
 
 func fixingGrants() []event.Grant {
-	runs := event.FixedRuns{Agent: ptr(event.AgentName("support")), OnBusy: "enqueue", Limit: &event.Limit{Key: "user-7", Max: 2}, Metadata: []byte(`{"plan":"free"}`)}
+	runs := event.FixedRuns{Agent: new(event.AgentName("support")), OnBusy: "enqueue", Limit: &event.Limit{Key: "user-7", Max: 2}, Metadata: []byte(`{"plan":"free"}`)}
 	return []event.Grant{
-		{May: []event.Verb{event.MayCreate}, Thread: "acme:42", Runs: &runs}, {May: []event.Verb{event.MayRead}, Prefix: ptr("")},
-		{May: []event.Verb{event.MayCreate}, Prefix: ptr("acme:"), Runs: &event.FixedRuns{Agent: ptr(event.AgentName(""))}}, {May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{}},
+		{May: []event.Verb{event.MayCreate}, Thread: "acme:42", Runs: &runs}, {May: []event.Verb{event.MayRead}, Prefix: new("")},
+		{May: []event.Verb{event.MayCreate}, Prefix: new("acme:"), Runs: &event.FixedRuns{Agent: new(event.AgentName(""))}}, {May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{}},
 	}
 }
 
@@ -37,7 +37,7 @@ func genAccessCommand(t *rapid.T) Command {
 
 func goldenAccessCommands() map[string]Command {
 	return map[string]Command{
-		"create_key":        &CreateKey{ID: "0123456789abcdef", Name: "acme-backend", Grants: someGrants(), Creator: "fedcba9876543210", Public: PublicKey{1, 2}, ExpiresAt: ptr(event.Time(1_700_000_000_000))},
+		"create_key":        &CreateKey{ID: "0123456789abcdef", Name: "acme-backend", Grants: someGrants(), Creator: "fedcba9876543210", Public: PublicKey{1, 2}, ExpiresAt: new(event.Time(1_700_000_000_000))},
 		"create_fixing_key": &CreateKey{ID: "0123456789abcdef", Grants: fixingGrants(), Public: PublicKey{1, 2}},
 		"rotate_key":        RotateKey{"0123456789abcdef", PublicKey{3}, 1_700_000_000_000},
 		"revoke_key":        RevokeKey{"0123456789abcdef"},

@@ -9,7 +9,7 @@ import (
 func goldenArchiveCommands() map[string]Command {
 	pack := PackID{Cluster: "c-1", Term: 7, Number: 300}
 	return map[string]Command{
-		"set_archive":         SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(event.KeepLocalForever), TakeOver: true},
+		"set_archive":         SetArchive{Enabled: new(true), KeepLocalMs: new(event.KeepLocalForever), TakeOver: true},
 		"set_archive_nothing": SetArchive{},
 		"claim_archive":       ClaimArchive{Token: "new", Found: "old"},
 		"archive_runs": &ArchiveRuns{Pack: pack, Size: 5000, SHA256: [32]byte{1, 2, 3}, LastEnd: 1_700_000_000_000, Runs: []PackedRun{

@@ -22,14 +22,12 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-func ptr[T any](v T) *T { return &v }
-
 func genCommand() *rapid.Generator[Command] {
 	return rapid.Custom(func(t *rapid.T) Command {
 		run := event.RunID(genID("run").Draw(t, "run"))
 		var epoch *event.Epoch
 		if rapid.Bool().Draw(t, "has epoch") {
-			epoch = ptr(event.Epoch(rapid.Uint64().Draw(t, "epoch")))
+			epoch = new(event.Epoch(rapid.Uint64().Draw(t, "epoch")))
 		}
 		switch rapid.IntRange(0, 7).Draw(t, "family") {
 		case 7:
@@ -55,17 +53,17 @@ func genCommand() *rapid.Generator[Command] {
 				a.BodyHash = rapid.Uint64().Draw(t, "hash")
 			}
 			if rapid.Bool().Draw(t, "expect") {
-				a.Expect = ptr(event.Offset(rapid.Uint64().Draw(t, "offset")))
+				a.Expect = new(event.Offset(rapid.Uint64().Draw(t, "offset")))
 			}
 			return a
 		case 3:
 			c := CreateRun{Run: run, Thread: event.ThreadID(genID("t").Draw(t, "thread")), Parent: "p", Grammar: event.GrammarLenient,
 				Holder: "h", LeaseMs: rapid.Int64().Draw(t, "lease"), RejectBusy: rapid.Bool().Draw(t, "busy"), Metadata: []byte(`{"a":1}`), Key: HashKey("create", "k")}
 			if rapid.Bool().Draw(t, "started") {
-				c.Started = ptr(genEvent().Draw(t, "event"))
+				c.Started = new(genEvent().Draw(t, "event"))
 			}
 			if rapid.Bool().Draw(t, "takeover") {
-				c.TakeoverMs = ptr(rapid.Int64().Draw(t, "ms"))
+				c.TakeoverMs = new(rapid.Int64().Draw(t, "ms"))
 			}
 			return c
 		case 4:
@@ -79,27 +77,27 @@ func genLeaseCommand(t *rapid.T, run event.RunID) Command {
 	e, n := event.Epoch(rapid.Uint64().Draw(t, "epoch")), event.Offset(rapid.Uint64().Draw(t, "tail"))
 	return rapid.SampledFrom([]Command{
 		AcquireLease{Run: run, Holder: "h", LeaseMs: 1500, IfEpoch: &e, Steal: true, Key: HashKey("lease", "k")},
-		AcquireLease{Run: run, Holder: "h"}, ReviveLease{run, e, 0}, ReviveLease{run, e, 60_000}, ReleaseLease{run, e, nil}, ReleaseLease{run, e, ptr(int64(0))},
+		AcquireLease{Run: run, Holder: "h"}, ReviveLease{run, e, 0}, ReviveLease{run, e, 60_000}, ReleaseLease{run, e, nil}, ReleaseLease{run, e, new(int64(0))},
 		CancelWithInterrupts{run, "reason", 10000},
 		ExpireLease{run, e, n}, ExpireRun{run, e, n, 7}, CancelRun{run, "reason", 10000}, EnforceCancel{run, e, n, 8},
 		SetMember{ClusterMember{"n", "d", "h", false}}, DropMember{"n"}, RaiseLevel{7}, Refound{"c"}, SetClock{int64(n)},
 		AcquireLock{"l", "h", 2000, event.IdempotencyKey{3}}, ReleaseLock{"l", e}, ExpireLock{"l", e},
-		SetRetention{event.Retention{MaxRuns: ptr(int64(n))}}, PurgeRun{run, uint64(n)}, PatchRun{Run: run, Patch: []byte(`{}`), Retain: &RetainPatch{ptr(int64(n))}},
-		CreateRun{Run: run, Thread: "t", RetainMs: ptr(int64(n))},
+		SetRetention{event.Retention{MaxRuns: new(int64(n))}}, PurgeRun{run, uint64(n)}, PatchRun{Run: run, Patch: []byte(`{}`), Retain: &RetainPatch{new(int64(n))}},
+		CreateRun{Run: run, Thread: "t", RetainMs: new(int64(n))},
 		CreateRun{Run: run, Thread: "t", Agent: "a", Interrupt: true, StartAt: event.Time(n), Limit: event.Limit{Key: "k", Max: 2}}, AcquireLease{Run: run, Holder: "h", Agent: "a"},
 		&ClaimRuns{Holder: "h", Picks: []Pick{{run, e, 3}}}, StartRun{run}, &ClaimNewRuns{Holder: "h", Runs: []NewRun{{run, 3}}},
 		&ReleaseToWait{run, e, event.Time(n), true, []childrun.CallID{{1}, {2}}}, SetSlot{run, e, true}, CreateRun{Run: run, Thread: "t", Caller: "c", CallerEpoch: e},
-		CreateRun{Run: run, Thread: "t", Parent: "p", Retry: true}, CreateRun{Run: run, Thread: "t", Holder: "h", KnowsRetries: true, Sender: &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}},
+		CreateRun{Run: run, Thread: "t", Parent: "p", Retry: true}, CreateRun{Run: run, Thread: "t", Holder: "h", KnowsRetries: true, Sender: &event.Sender{Key: "k", Sub: "s", Writes: true}},
 		AcquireLease{Run: run, Holder: "h", KnowsRetries: true}, PatchThread{"t", []byte(`{}`)},
-		SetAgent{"a", event.AgentPatch{Paused: ptr(false)}}, SetAgent{"", event.AgentPatch{Concurrency: ptr(3), KeepWaiting: ptr(true)}}, PauseAgents{true},
-		CreateRun{Run: run, Thread: "t", Job: event.Job{Priority: event.PriorityLow, ScheduledAt: event.Time(n)}},
-		&PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", Input: []byte(`{}`), Limit: event.Limit{Key: "k", Max: 2}}, Paused: ptr(false)}, DeleteSchedule{"s"},
-		&FireSchedule{ID: "s", Version: 3, Next: event.Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", Job: event.Job{KeepWaiting: true}}},
+		SetAgent{"a", event.AgentPatch{Paused: new(false)}}, SetAgent{"", event.AgentPatch{Concurrency: new(3), KeepWaiting: new(true)}}, PauseAgents{true},
+		CreateRun{Run: run, Thread: "t", Priority: event.PriorityLow, ScheduledAt: event.Time(n)},
+		&PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", Input: []byte(`{}`), Limit: event.Limit{Key: "k", Max: 2}}, Paused: new(false)}, DeleteSchedule{"s"},
+		&FireSchedule{ID: "s", Version: 3, Next: event.Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", KeepWaiting: true}},
 		GiveBack{run, e, Instance{1}, "m"}, FailGivenBack{run, e, n, 9},
 		&Conditional{Condition{Unless: &Exclusion{}}, DeleteSchedule{"s"}},
 		&Conditional{Condition{Run: run, Tail: &n}, DeleteRun{run}},
-		SetRetention{event.Retention{ForgetAfterMs: ptr(int64(n))}}, ForgetRun{run}, ForgetPositions{[16]byte{1, 15: 2}},
-		&PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(n))}},
+		SetRetention{event.Retention{ForgetAfterMs: new(int64(n))}}, ForgetRun{run}, ForgetPositions{[16]byte{1, 15: 2}},
+		&PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: new(int64(n))}},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: event.EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: event.Limit{Key: "k", Max: 2}, On: 3}}},
 	}).Draw(t, "lease command")
@@ -144,36 +142,36 @@ func TestEntryGolden(t *testing.T) {
 	golden := map[string]Command{
 		"leader_start": LeaderStart{Term: 7, ClusterID: "c-1"},
 		"append":       &Append{event.Batch{Run: "r1", Events: []event.Event{e(`{"type":"RUN_STARTED","runId":"r1","threadId":"t1"}`), e(`{"type":"TEXT_MESSAGE_START","messageId":"m1"}`)}}},
-		"append_fenced_producer": &Append{event.Batch{Run: "r1", Epoch: ptr(event.Epoch(3)), Expect: ptr(event.Offset(300)), Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 99,
+		"append_fenced_producer": &Append{event.Batch{Run: "r1", Epoch: new(event.Epoch(3)), Expect: new(event.Offset(300)), Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 99,
 			Events: []event.Event{e(`{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m","content":"ok","subagentRunId":"s"}`)}}},
-		"create_run": CreateRun{Run: "r1", Thread: "t1", Parent: "p1", Grammar: event.GrammarStrict, Started: ptr(e(`{"type":"RUN_STARTED"}`)), Holder: "h",
-			LeaseMs: 1500, TakeoverMs: ptr(int64(0)), RejectBusy: true, Metadata: []byte(`{}`), Key: event.IdempotencyKey{1, 2}},
-		"patch_run":  PatchRun{Run: "r1", Epoch: ptr(event.Epoch(1)), Patch: []byte(`{"a":null}`)},
+		"create_run": CreateRun{Run: "r1", Thread: "t1", Parent: "p1", Grammar: event.GrammarStrict, Started: new(e(`{"type":"RUN_STARTED"}`)), Holder: "h",
+			LeaseMs: 1500, TakeoverMs: new(int64(0)), RejectBusy: true, Metadata: []byte(`{}`), Key: event.IdempotencyKey{1, 2}},
+		"patch_run":  PatchRun{Run: "r1", Epoch: new(event.Epoch(1)), Patch: []byte(`{"a":null}`)},
 		"delete_run": DeleteRun{Run: "r1"},
 
-		"set_agent":      SetAgent{"a", event.AgentPatch{Paused: ptr(true), Concurrency: ptr(300), KeepWaiting: ptr(false)}},
+		"set_agent":      SetAgent{"a", event.AgentPatch{Paused: new(true), Concurrency: new(300), KeepWaiting: new(false)}},
 		"pause_agents":   PauseAgents{true},
 		"create_job_run": CreateRun{Run: "r1", Thread: "t1", Metadata: []byte(`{}`), Job: event.Job{KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 1_800_000_000_000}},
 		"create_tagged_run": CreateRun{
-			Run: "r1", Thread: "t1", Parent: "r0", Grammar: event.GrammarStrict, Holder: "h", LeaseMs: 1000, TakeoverMs: ptr[int64](0), RejectBusy: true,
-			Metadata: []byte(`{}`), Key: event.IdempotencyKey{1}, RetainMs: ptr[int64](-1), Agent: "a", Enqueue: true, Interrupt: true, StartAt: 2, SentAt: 3,
-			Limit: event.Limit{Key: "k", Max: 4}, Caller: "c", CallerEpoch: 5, Retry: true, Sender: &event.Sender{Creator: event.Creator{Key: "key", Sub: "sub"}, Writes: true}, KnowsRetries: true,
+			Run: "r1", Thread: "t1", Parent: "r0", Grammar: event.GrammarStrict, Holder: "h", LeaseMs: 1000, TakeoverMs: new(int64(0)), RejectBusy: true,
+			Metadata: []byte(`{}`), Key: event.IdempotencyKey{1}, RetainMs: new(int64(-1)), Agent: "a", Enqueue: true, Interrupt: true, StartAt: 2, SentAt: 3,
+			Limit: event.Limit{Key: "k", Max: 4}, Caller: "c", CallerEpoch: 5, Retry: true, Sender: &event.Sender{Key: "key", Sub: "sub", Writes: true}, KnowsRetries: true,
 			TimeoutMs: 6, DeferOn: event.EveryEnd, Force: true, Job: event.Job{KeepWaiting: true, Priority: event.PriorityHigh, ScheduledAt: 7},
 		},
 		"create_with_append": CreateRun{
 			Run: "t1/c", Thread: "t1/c", Caller: "r1", CallerEpoch: 1, DeferOn: event.EveryEnd,
-			Append: &event.Batch{Run: "r1", Epoch: ptr[event.Epoch](1), Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 3, Events: []event.Event{{Raw: []byte(`{}`)}}},
+			Append: &event.Batch{Run: "r1", Epoch: new(event.Epoch(1)), Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}, BodyHash: 3, Events: []event.Event{{Raw: []byte(`{}`)}}},
 		},
-		"create_recorded": CreateRun{Run: "r1", Thread: "t1", Recorded: event.RecordedTimes{StartedAt: 1_700_000_000_000, DurationMs: ptr[int64](0)}},
+		"create_recorded": CreateRun{Run: "r1", Thread: "t1", Recorded: event.RecordedTimes{StartedAt: 1_700_000_000_000, DurationMs: new(int64(0))}},
 		"create_job_key":  &CreateKey{ID: "k", Grants: []event.Grant{{May: []event.Verb{event.MayCreate}, Thread: "t", Runs: &event.FixedRuns{Priority: event.PriorityLow}}}},
 
 		"put_schedule": &PutSchedule{"s", event.SchedulePlan{Cron: "@daily", Zone: "UTC", Input: []byte(`{"a":1}`), Agent: "digest", Limit: event.Limit{Key: "k", Max: 2}, Priority: event.PriorityLow, TimeoutMs: 5000, Metadata: []byte(`{}`), RetainMs: nil},
-			ScheduleOwner{"key", true}, ptr(true)},
+			ScheduleOwner{"key", true}, new(true)},
 		"delete_schedule": DeleteSchedule{"s"},
-		"fire_schedule":   &FireSchedule{"s", 7, 1_800_000_060_000, &CreateRun{Run: "r1", Thread: "r1", Metadata: []byte(`{}`), Job: event.Job{KeepWaiting: true, Priority: "", ScheduledAt: 1_800_000_000_000}}},
+		"fire_schedule":   &FireSchedule{"s", 7, 1_800_000_060_000, &CreateRun{Run: "r1", Thread: "r1", Metadata: []byte(`{}`), KeepWaiting: true, Priority: "", ScheduledAt: 1_800_000_000_000}},
 
-		"put_retained_schedule": &PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: ptr(event.RetainForever)}},
-		"set_forgetting":        SetRetention{event.Retention{MaxRuns: ptr(int64(1000)), ForgetAfterMs: ptr(int64(172_800_000))}},
+		"put_retained_schedule": &PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: new(event.RetainForever)}},
+		"set_forgetting":        SetRetention{event.Retention{MaxRuns: new(int64(1000)), ForgetAfterMs: new(int64(172_800_000))}},
 		"forget_run":            ForgetRun{"r1"},
 		"forget_places":         ForgetPositions{[16]byte{1, 15: 2}},
 
@@ -181,7 +179,7 @@ func TestEntryGolden(t *testing.T) {
 		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},
 
 		"excluding":   &Conditional{Condition{Stream: "s", Unless: &Exclusion{[]StreamVersion{{"g", 3, true}}}}, DeleteStream{"s"}},
-		"conditional": &Conditional{Condition{Stream: "s", Tail: ptr(event.Offset(3)), Exists: true, Versions: []StreamVersion{{"g", 3, true}}}, DeleteStream{"s"}},
+		"conditional": &Conditional{Condition{Stream: "s", Tail: new(event.Offset(3)), Exists: true, Versions: []StreamVersion{{"g", 3, true}}}, DeleteStream{"s"}},
 
 		"cancel_with_questions": CancelWithInterrupts{"r1", "user", 10000},
 
@@ -189,9 +187,9 @@ func TestEntryGolden(t *testing.T) {
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,
 			Deferred: []DeferredChild{{"t1/0011223344556677", e(`{"type":"RUN_STARTED"}`), "cleanup", event.Limit{Key: "k", Max: 2}, 60_000, event.EveryEnd}}},
 
-		"acquire_lease":  AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, IfEpoch: ptr(event.Epoch(3)), Steal: true, Key: event.IdempotencyKey{9}},
+		"acquire_lease":  AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, IfEpoch: new(event.Epoch(3)), Steal: true, Key: event.IdempotencyKey{9}},
 		"revive_lease":   ReviveLease{"r1", 3, 60_000},
-		"release_lease":  ReleaseLease{"r1", 3, ptr(int64(60000))},
+		"release_lease":  ReleaseLease{"r1", 3, new(int64(60000))},
 		"lapse_lease":    ExpireLease{"r1", 3, 300},
 		"expire_run":     ExpireRun{"r1", 3, 300, 4096},
 		"cancel_run":     CancelRun{"r1", "user", 10000},
@@ -211,23 +209,23 @@ func TestEntryGolden(t *testing.T) {
 		"refound":       Refound{"c-2"},
 		"set_clock":     SetClock{3_600_000},
 
-		"set_retention":       SetRetention{event.Retention{MaxAgeMs: ptr(int64(86_400_000)), MaxRuns: ptr(int64(1000))}},
+		"set_retention":       SetRetention{event.Retention{MaxAgeMs: new(int64(86_400_000)), MaxRuns: new(int64(1000))}},
 		"set_no_retention":    SetRetention{},
 		"purge_run":           PurgeRun{"r1", 1000},
-		"create_retained_run": CreateRun{Run: "r1", Thread: "t1", Grammar: event.GrammarStrict, Metadata: []byte(`{}`), Key: event.IdempotencyKey{1, 2}, RetainMs: ptr(event.RetainForever)},
-		"patch_retained_run":  PatchRun{Run: "r1", Patch: []byte(`{"a":null}`), Retain: &RetainPatch{Ms: ptr(int64(60_000))}},
-		"patch_released_run":  PatchRun{Run: "r1", Epoch: ptr(event.Epoch(1)), Patch: []byte{}, Retain: &RetainPatch{}},
+		"create_retained_run": CreateRun{Run: "r1", Thread: "t1", Grammar: event.GrammarStrict, Metadata: []byte(`{}`), Key: event.IdempotencyKey{1, 2}, RetainMs: new(event.RetainForever)},
+		"patch_retained_run":  PatchRun{Run: "r1", Patch: []byte(`{"a":null}`), Retain: &RetainPatch{Ms: new(int64(60_000))}},
+		"patch_released_run":  PatchRun{Run: "r1", Epoch: new(event.Epoch(1)), Patch: []byte{}, Retain: &RetainPatch{}},
 
-		"create_waiting_run": CreateRun{Run: "r1", Thread: "t1", Grammar: event.GrammarStrict, Metadata: []byte(`{}`), RetainMs: ptr(int64(5)),
+		"create_waiting_run": CreateRun{Run: "r1", Thread: "t1", Grammar: event.GrammarStrict, Metadata: []byte(`{}`), RetainMs: new(int64(5)),
 			Agent: "a", Enqueue: true, StartAt: 1_800_000_000_000, Limit: event.Limit{Key: "k", Max: 3}, Caller: "r0", CallerEpoch: 2},
 		"acquire_named_lease":    AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, Key: event.IdempotencyKey{9}, Agent: "a"},
 		"claim_runs":             &ClaimRuns{"h", "a", 1500, 60_000, 5, event.IdempotencyKey{9}, []Pick{{"r1", 0, 0}, {"r2", 3, 4}}},
 		"start_run":              StartRun{"r1"},
 		"release_to_wait":        &ReleaseToWait{"r1", 2, 1_800_000_000_000, true, []childrun.CallID{childrun.CallOf("k")}},
 		"set_place":              SetSlot{"r1", 2, true},
-		"create_signed_run":      CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, Sender: &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}},
-		"signed_append":          &Append{event.Batch{Run: "r1", Events: []event.Event{}, Sender: &event.Sender{Creator: event.Creator{Key: "k"}}}},
-		"open_signed_run_stream": &OpenRunStream{Run: "r1", Sender: &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}}},
+		"create_signed_run":      CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, Sender: &event.Sender{Key: "k", Sub: "s", Writes: true}},
+		"signed_append":          &Append{event.Batch{Run: "r1", Events: []event.Event{}, Sender: &event.Sender{Key: "k"}}},
+		"open_signed_run_stream": &OpenRunStream{Run: "r1", Sender: &event.Sender{Key: "k", Sub: "s"}},
 		"acquire_any_lease":      AcquireLease{Run: "r1", Holder: "h", LeaseMs: 1500, KnowsRetries: true},
 		"patch_thread":           PatchThread{"t1", []byte(`{"a":1}`)},
 		"subscribe_ready":        &Subscribe{ID: "s", Config: SubscriptionConfig{Type: SubscriptionWebhook, URL: "u", Ready: &ReadyRuns{"a", "p"}}},
@@ -310,7 +308,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&event.OffsetConflict{Expected: 4, Tail: 5}, &event.ProducerGap{ExpectedSeq: 1, ReceivedSeq: 3}, &event.ProducerFenced{ProducerEpoch: 1, CurrentProducerEpoch: 2},
 		&event.KeyConflict{RunID: "r"},
 		&event.ProducerConflict{Seq: 8}, &event.TooManyProducers{Limit: 1024}, &event.InvalidEvent{Index: 2, Reason: "because"}, &event.RunExists{Run: &event.Run{RunID: "r", ThreadID: "t"}},
-		&event.ThreadBusy{ActiveRunID: "r"}, &event.LeaseHeld{Holder: "h", ExpiresInMs: ptr(int64(5))}, &event.RunActive{}, &event.StaleVerdict{}, &event.StaleReview{},
+		&event.ThreadBusy{ActiveRunID: "r"}, &event.LeaseHeld{Holder: "h", ExpiresInMs: new(int64(5))}, &event.RunActive{}, &event.StaleVerdict{}, &event.StaleReview{},
 		&event.Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &event.TooLarge{What: "w", Limit: 1}, &event.OffsetOutOfRange{Offset: 9, Tail: 3},
 		&event.InterruptNotPending{InterruptID: "i", Status: event.InterruptResolved, ByRunID: "r"}, &event.InterruptOutdated{InterruptID: "i", AskedBy: "r"}, &event.KeyNotFound{},
 		&event.NotReady{Wait: &event.Wait{For: event.WaitTime, Until: 5}, Agent: "a"}, &event.QueueFull{Limit: 100},
@@ -349,7 +347,7 @@ func TestResultRoundTrip(t *testing.T) {
 				Duplicate: rapid.Bool().Draw(t, "dup"), Forgotten: rapid.Bool().Draw(t, "forgotten"), CancelRequested: rapid.Bool().Draw(t, "cancel")}
 		}
 		if rapid.Bool().Draw(t, "run") {
-			r.Run = &event.Run{RunID: "r", Tail: 5, TakeoverMs: ptr(int64(0)), Metadata: json.RawMessage(`{"n":12345678901234567890,"s":"<b>&"}`), Open: &event.Open{Messages: []string{"m"}, ToolCalls: []string{}}}
+			r.Run = &event.Run{RunID: "r", Tail: 5, TakeoverMs: new(int64(0)), Metadata: json.RawMessage(`{"n":12345678901234567890,"s":"<b>&"}`), Open: &event.Open{Messages: []string{"m"}, ToolCalls: []string{}}}
 		}
 		if rapid.Bool().Draw(t, "stream") {
 			r.Stream = genStreamResult(t)

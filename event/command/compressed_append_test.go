@@ -32,12 +32,12 @@ func sampleAppend(t *testing.T, last string) *Append {
 		t.Fatal(err)
 	}
 	epoch := event.Epoch(3)
-	return &Append{event.Batch{Run: "r", Epoch: &epoch, Producer: &event.Producer{ID: "p"}, BodyHash: 7, Events: events, Sender: &event.Sender{Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}}}
+	return &Append{event.Batch{Run: "r", Epoch: &epoch, Producer: &event.Producer{ID: "p"}, BodyHash: 7, Events: events, Sender: &event.Sender{Key: "k", Sub: "s", Writes: true}}}
 }
 
 func TestCompressedAppendKeepsItsContent(t *testing.T) {
 	t.Parallel()
-	for _, sender := range []*event.Sender{nil, {Creator: event.Creator{Key: "k", Sub: "s"}, Writes: true}} {
+	for _, sender := range []*event.Sender{nil, {Key: "k", Sub: "s", Writes: true}} {
 		a := sampleAppend(t, `{"type":"RUN_FINISHED"}`)
 		a.Sender = sender
 		decoded, err := Decode(Encode(nil, a.Compress(squeeze)))

@@ -28,7 +28,7 @@ func ScheduledRun(p *event.SchedulePlan, id event.ScheduleID, at event.Time) (Cr
 	started, err := event.ParseEvent(append(raw, '}'))
 	return CreateRun{
 		Run: run, Thread: event.ThreadID(run), Grammar: event.GrammarStrict, Started: &started, Metadata: p.Metadata, RetainMs: p.RetainMs,
-		Agent: p.Agent, Limit: p.Limit, TimeoutMs: p.TimeoutMs, Job: event.Job{KeepWaiting: true, Priority: p.Priority, ScheduledAt: at},
+		Agent: p.Agent, Limit: p.Limit, TimeoutMs: p.TimeoutMs, KeepWaiting: true, Priority: p.Priority, ScheduledAt: at,
 	}, err
 }
 

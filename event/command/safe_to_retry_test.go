@@ -15,10 +15,10 @@ func TestRepeatable(t *testing.T) {
 		cmd  command.Command
 		want bool
 	}{
-		"append":                    {&command.Append{Batch: event.Batch{Run: "r", Events: one}}, false},
-		"append, producer":          {&command.Append{Batch: event.Batch{Run: "r", Events: one, Producer: &event.Producer{ID: "p"}}}, true},
-		"append, expected offset":   {&command.Append{Batch: event.Batch{Run: "r", Events: one, Expect: &three}}, true},
-		"empty append":              {&command.Append{Batch: event.Batch{Run: "r", Expect: &three}}, false},
+		"append":                    {&command.Append{Run: "r", Events: one}, false},
+		"append, producer":          {&command.Append{Run: "r", Events: one, Producer: &event.Producer{ID: "p"}}, true},
+		"append, expected offset":   {&command.Append{Run: "r", Events: one, Expect: &three}, true},
+		"empty append":              {&command.Append{Run: "r", Expect: &three}, false},
 		"creation":                  {command.CreateRun{Run: "r"}, true},
 		"acquisition":               {command.CreateRun{Run: "r", Holder: "h"}, false},
 		"acquisition with key":      {command.CreateRun{Run: "r", Holder: "h", Key: key}, true},

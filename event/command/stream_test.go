@@ -9,8 +9,8 @@ import (
 func genStreamCommand(t *rapid.T) Command {
 	messages := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 9), 1, 3).Draw(t, "messages")
 	return rapid.SampledFrom([]Command{
-		&CreateStream{Name: "s/a", ContentType: "text/plain", TTLSeconds: ptr(int64(60)), Closed: true, Messages: messages, Key: event.IdempotencyKey{4}},
-		&CreateStream{Name: "s", ExpiresAt: ptr(event.Time(1)), Fork: &Fork{Source: "r", OfRun: true, Generation: "g", At: ptr(event.Offset(3)), Requested: ptr(event.Offset(2)), Sub: 1}},
+		&CreateStream{Name: "s/a", ContentType: "text/plain", TTLSeconds: new(int64(60)), Closed: true, Messages: messages, Key: event.IdempotencyKey{4}},
+		&CreateStream{Name: "s", ExpiresAt: new(event.Time(1)), Fork: &Fork{Source: "r", OfRun: true, Generation: "g", At: new(event.Offset(3)), Requested: new(event.Offset(2)), Sub: 1}},
 		&CreateStream{Name: "s", Fork: &Fork{Source: "o"}},
 		&AppendStream{Name: "s", ContentType: JSONContentType, Messages: messages, Close: true, Seq: "\x00a", Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}},
 		&AppendStream{Name: "s", Close: true}, DeleteStream{"s"}, TouchStream{"s", "g"}, ExpireStream{"s", "g"},
@@ -19,10 +19,10 @@ func genStreamCommand(t *rapid.T) Command {
 
 func goldenStreamCommands() map[string]Command {
 	return map[string]Command{
-		"create_stream": &CreateStream{Name: "chat/1", ContentType: "text/plain", TTLSeconds: ptr(int64(60)), Closed: true,
+		"create_stream": &CreateStream{Name: "chat/1", ContentType: "text/plain", TTLSeconds: new(int64(60)), Closed: true,
 			Messages: [][]byte{[]byte("one"), []byte("two")}, Key: event.IdempotencyKey{1, 2}},
-		"create_fork": &CreateStream{Name: "chat/2", ExpiresAt: ptr(event.Time(1_700_000_000_000)),
-			Fork: &Fork{Source: "r1", OfRun: true, Generation: "g1", At: ptr(event.Offset(300)), Requested: ptr(event.Offset(299)), Sub: 1}},
+		"create_fork": &CreateStream{Name: "chat/2", ExpiresAt: new(event.Time(1_700_000_000_000)),
+			Fork: &Fork{Source: "r1", OfRun: true, Generation: "g1", At: new(event.Offset(300)), Requested: new(event.Offset(299)), Sub: 1}},
 		"append_stream": &AppendStream{Name: "chat/1", ContentType: JSONContentType, Messages: [][]byte{[]byte(`{"a":1}`)}, Close: true, Seq: "007",
 			Producer: &event.Producer{ID: "p", Epoch: 1, Seq: 2}},
 		"delete_stream": DeleteStream{"chat/1"},
@@ -41,7 +41,7 @@ func fullStreamRefusals() []event.Refusal {
 func genStreamResult(t *rapid.T) *StreamResult {
 	return &StreamResult{
 		Stream: Stream{Name: "s", Generation: "g", ContentType: "text/plain", Tail: event.Offset(rapid.Uint64Range(0, 1<<50).Draw(t, "stream tail")), Closed: true,
-			TTLSeconds: ptr(int64(0)), ExpiresAt: ptr(event.Time(5)), IdleMs: 7, Fork: &Fork{Source: "o", At: ptr(event.Offset(0))}, Gone: true, LastSeq: "z"},
+			TTLSeconds: new(int64(0)), ExpiresAt: new(event.Time(5)), IdleMs: 7, Fork: &Fork{Source: "o", At: new(event.Offset(0))}, Gone: true, LastSeq: "z"},
 		Duplicate: rapid.Bool().Draw(t, "stream dup"), ProducerEpoch: 1, ProducerSeq: rapid.Uint64().Draw(t, "seq"),
 	}
 }

@@ -1,6 +1,8 @@
 package grammar
 
 import (
+	"slices"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
@@ -140,8 +142,8 @@ func (c *closers) steps(p *Progress) {
 
 // subagents ends the open subagents, the last started first. RUN_FINISHED requires that none is open.
 func (c *closers) subagents(p *Progress) {
-	for i := len(p.Spans) - 1; i >= 0; i-- {
-		if s := p.Spans[i]; s.Kind == SpanSubagent {
+	for _, s := range slices.Backward(p.Spans) {
+		if s.Kind == SpanSubagent {
 			c.add(event.Header{Type: event.TypeSubagentError, ID: s.ID}, `"subagentRunId":`, scan.Quote(s.ID), `,"message":"cancelled"`)
 		}
 	}

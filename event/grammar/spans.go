@@ -2,6 +2,7 @@ package grammar
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 )
@@ -88,8 +89,8 @@ func hashID(kind SpanKind, id string) IDHash {
 }
 
 func (p *Progress) find(kind SpanKind, id string) int {
-	for i := len(p.Spans) - 1; i >= 0; i-- {
-		if p.Spans[i].Kind == kind && p.Spans[i].ID == id {
+	for i, v := range slices.Backward(p.Spans) {
+		if v.Kind == kind && v.ID == id {
 			return i
 		}
 	}

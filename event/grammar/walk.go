@@ -2,6 +2,7 @@ package grammar
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 )
@@ -210,12 +211,7 @@ func (w *Walk) used(hash IDHash) bool {
 }
 
 func (w *Walk) added(hash IDHash) bool {
-	for _, a := range w.Added {
-		if a == hash {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(w.Added, hash)
 }
 
 // open adds a span. In a lenient run, an event can lack its id. No later event could close such a span, so it is not added.

@@ -59,7 +59,7 @@ func (l *mergeLog) Debugf(f string, a ...any) {
 // TestMergesAreLogged: Badger calls its logger after each table that a merge has filled.
 func TestMergesAreLogged(t *testing.T) {
 	t.Parallel()
-	log := &mergeLog{badgerLog: badgerLog{log: slog.New(slog.DiscardHandler)}}
+	log := &mergeLog{log: slog.New(slog.DiscardHandler)}
 	const keys = 100
 	dir := t.TempDir()
 	for range 2 {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"math/bits"
+	"slices"
 )
 
 // Set has one bit for each row of a catalog, which is a file of the search index.
@@ -94,8 +95,8 @@ func (s Set) addList(list []byte, rows int) {
 // Backward returns the rows of the set, the highest first.
 func (s Set) Backward() iter.Seq[int] {
 	return func(yield func(int) bool) {
-		for i := len(s) - 1; i >= 0; i-- {
-			for left := s[i]; left != 0; {
+		for i, left := range slices.Backward(s) {
+			for left != 0 {
 				bit := bits.Len8(left) - 1
 				if left &^= 1 << bit; !yield(8*i + bit) {
 					return

@@ -1,6 +1,8 @@
 package stored
 
 import (
+	"slices"
+
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
@@ -56,8 +58,8 @@ func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays 
 		empty[Fingerprint(key[17:])] = len(value) == 0
 		return nil
 	})
-	for n := len(overlays) - 1; n >= 0; n-- {
-		for id, i := range overlays[n].Interrupts[thread] {
+	for _, overlay := range slices.Backward(overlays) {
+		for id, i := range overlay.Interrupts[thread] {
 			empty[id] = i == nil
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // that this call replaces. From then on, lookups in x can fail, but give no wrong result.
 func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
 	x.pages.recycle()
-	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, maxRangeKeys: x.maxRangeKeys}
+	u := treeUpdate{pages: x.pages, txn: written, maxRangeKeys: x.maxRangeKeys}
 	// delta is +1 for a name that the flush has added, and -1 for one that it has removed.
 	for key, delta := range o.nameChanges {
 		if delta != 0 {

@@ -16,7 +16,7 @@ func TestTimeoutsKnowWhatIsDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		timeouts, want := newOpenRuns().Timeouts, map[StreamID]event.Time{}
 		for range rapid.IntRange(0, 60).Draw(t, "changes") {
-			r := &Run{Head: Head{Status: event.StatusRunning, LogHead: LogHead{SID: NewStreamID(1, rapid.IntRange(0, 20).Draw(t, "run"))}}}
+			r := &Run{Status: event.StatusRunning, SID: NewStreamID(1, rapid.IntRange(0, 20).Draw(t, "run"))}
 			want[r.SID] = event.Time(rapid.IntRange(0, 9).Draw(t, "deadline"))
 			r.ChangeDispatch(func(d *command.Dispatch) { d.Timeout = command.Timeout{Ms: 1, At: want[r.SID]} })
 			timeouts.update(r)
@@ -37,10 +37,9 @@ func TestTimeoutsKnowWhatIsDue(t *testing.T) {
 func TestHeadKeepsItsEnding(t *testing.T) {
 	t.Parallel()
 	for _, origin := range []*Origin{nil, {First: "first"}} {
-		r := &Run{Head: Head{ID: "r", Status: event.StatusWaiting, Origin: origin, Dispatch: &command.Dispatch{Await: command.Await{Caller: true}, Ending: command.Ending{
+		r := &Run{ID: "r", Status: event.StatusWaiting, Origin: origin, Dispatch: &command.Dispatch{Await: command.Await{Caller: true},
 			Timeout: command.Timeout{Ms: 1, At: 2}, CallTimeout: command.Timeout{Ms: 3, At: 4}, Stop: event.StopExpiry, Work: "w", Interrupted: true, ExpiresAt: 5,
-			DeferOn: event.EveryEnd, CallerStatus: event.StatusLost, Cleanups: 6, Forced: true,
-		}}}}
+			DeferOn: event.EveryEnd, CallerStatus: event.StatusLost, Cleanups: 6, Forced: true}}
 		if got, err := DecodeHead(r.EncodeHead()); err != nil || !reflect.DeepEqual(got, r.Head) {
 			t.Errorf("the head has become %+v with %+v: %v", got, got.Dispatch, err)
 		}

@@ -187,5 +187,5 @@ func senderOf(c *Caller, thread event.ThreadID) *event.Sender {
 	if c.Key == "" {
 		return nil
 	}
-	return &event.Sender{Creator: event.Creator{Key: c.Key, Sub: c.Subject}, Writes: c.Thread(event.MayWrite, thread) == nil}
+	return &event.Sender{Key: c.Key, Sub: c.Subject, Writes: c.Thread(event.MayWrite, thread) == nil}
 }

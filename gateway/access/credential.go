@@ -83,10 +83,8 @@ func (k *Checker) readKey(text string) (*credential, error) {
 		return nil, errInvalid
 	}
 	cred := &credential{id: hashOf(text), key: key.ID, public: key.Public()}
-	for _, half := range k.publicKeys(key.ID) {
-		if half == cred.public {
-			return cred, nil
-		}
+	if slices.Contains(k.publicKeys(key.ID), cred.public) {
+		return cred, nil
 	}
 	return nil, errUnknownKey
 }

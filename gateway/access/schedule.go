@@ -30,7 +30,7 @@ func checkPutSchedule(c *Caller, cmd *command.PutSchedule) error {
 	if choices == nil {
 		return nil
 	}
-	run := command.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Job: event.Job{Priority: p.Priority}}
+	run := command.CreateRun{Agent: p.Agent, Limit: p.Limit, Metadata: p.Metadata, Priority: p.Priority}
 	// choose picks grants whose fixed values agree with each other and with the run. 0 starts at the caller's first permission.
 	fixed, err := choose(choices, 0, fixedValues{values: valuesOf(&run, "")})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 func testAPI() *API {
-	return &API{Config: Config{Sizes: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "sizes"})}}
+	return &API{Sizes: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "sizes"})}
 }
 
 // usualLines are as the packages and common JSON libraries write them.

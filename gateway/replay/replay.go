@@ -227,7 +227,7 @@ func (r *replay) flush(ctx context.Context) error {
 			return nil
 		}
 		tail := r.align.Tail()
-		cmd := &command.Append{Batch: event.Batch{Run: r.run, Epoch: r.epoch, Expect: &tail, Events: events}}
+		cmd := &command.Append{Run: r.run, Epoch: r.epoch, Expect: &tail, Events: events}
 		res, err := r.api.Log.Propose(ctx, cmd)
 		var invalid *event.InvalidEvent
 		switch {

@@ -256,8 +256,7 @@ func (b *Body) liftReadDeadline(c *gin.Context) error {
 
 // BodyError returns the API's error for a failed read of a request's body.
 func BodyError(err error) error {
-	var tooLong *http.MaxBytesError
-	if errors.As(err, &tooLong) {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {

@@ -30,11 +30,11 @@ func (l listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	switch c := c.(type) {
 	case *net.TCPConn:
-		return &plainConn{TCPConn: c, disconnectPoller: disconnectPoller{tcp: c}}, err
+		return &plainConn{TCPConn: c, tcp: c}, err
 	case *tls.Conn:
 		tcp, _ := socket.Inside[*net.TCPConn](c)
 		if state := c.ConnectionState(); detectsTLSClose && tcp != nil && state.HandshakeComplete && state.NegotiatedProtocol != "h2" {
-			return &tlsConn{Conn: c, disconnectPoller: disconnectPoller{tcp: tcp}}, err
+			return &tlsConn{Conn: c, tcp: tcp}, err
 		}
 	}
 	return c, err

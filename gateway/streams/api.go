@@ -177,8 +177,7 @@ func explainCreateError(err error) error {
 
 // explainBodyError turns a syntax error into a problem that names the body as the invalid input. It returns other errors unchanged.
 func explainBodyError(err error) error {
-	var syntax *event.SyntaxError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*event.SyntaxError](err); ok {
 		reason, _ := strings.CutPrefix(syntax.Reason, "the body ")
 		return response.Invalid("body", "", reason)
 	}

@@ -317,8 +317,7 @@ func (w *Webhooks) send(ctx context.Context, s command.Subscription) (result wak
 // withoutURL returns the cause of a failed request without its URL. A webhook's URL can contain a secret and
 // must not be logged.
 func withoutURL(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err

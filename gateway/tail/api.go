@@ -171,7 +171,7 @@ func (req eventsRequest) framing() framer {
 
 // newTail returns the tail that streams the response to a request.
 func (api *API) newTail(c *gin.Context, req eventsRequest) *tail {
-	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: req.form == request.FormSSE, Finite: !req.live}, api: api, sel: req.sel, frame: req.framing()}
+	t := &tail{Writer: api.Live.Writer(c), SSE: req.form == request.FormSSE, Finite: !req.live, api: api, sel: req.sel, frame: req.framing()}
 	// The reader fetches the files from a route of the thread. If it may not read the thread, the files stay in the events.
 	if ctx := c.Request.Context(); req.mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, req.sel.run) == nil {
 		t.Filter = req.mark.Filter()

@@ -39,7 +39,7 @@ const (
 // placeholder that the client wants instead of each attachment, or empty.
 func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark attachment.Mark) error {
 	t := &tail{
-		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
+		Writer: api.Live.Writer(c), SSE: true, api: api, sel: selection{run: run},
 		frame: frameSSE, snapshot: snapshotOptions{when: snapshotAfterFirstEvent, scope: event.ScopeThread, known: known},
 	}
 	t.Filter = mark.Filter()

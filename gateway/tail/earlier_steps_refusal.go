@@ -20,7 +20,7 @@ func (api *API) failBeforeSteps(ctx context.Context, run *event.Run, undoneIn ev
 	if err != nil {
 		return err
 	}
-	res, err := api.Log.Submit(ctx, &command.Append{Batch: event.Batch{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{end}}})
+	res, err := api.Log.Submit(ctx, &command.Append{Run: run.RunID, Epoch: &run.Epoch, Events: []event.Event{end}})
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func TestTwinsHeal(t *testing.T) {
 			}
 		}
 	}
-	for at := 0; at < 60; at++ {
+	for at := range 60 {
 		for i, path := range r.Files() {
 			bad := append([]byte(nil), whole...)
 			bad[at] ^= 1 << (at % 8)

@@ -52,7 +52,7 @@ func TestNobodyIsGivenAPortTwice(t *testing.T) {
 			}
 			buf = buf[:len(buf)+n]
 		}
-		for _, a := range strings.Fields(string(buf)) {
+		for a := range strings.FieldsSeq(string(buf)) {
 			given[a]++
 		}
 	}

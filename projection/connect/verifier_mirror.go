@@ -1,6 +1,8 @@
 package connect
 
 import (
+	"slices"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/projection/internal/agui"
@@ -118,9 +120,9 @@ func (v *clientState) endEvents(which ...agui.SpanKey) (out [][]byte) {
 	if len(keys) == 0 {
 		keys = v.spans.Keys()
 	}
-	for i := len(keys) - 1; i >= 0; i-- {
-		if sp := v.spans.Open[keys[i]]; !sp.IsEndedSubagent() {
-			out = append(out, endEvent(keys[i], sp))
+	for _, key := range slices.Backward(keys) {
+		if sp := v.spans.Open[key]; !sp.IsEndedSubagent() {
+			out = append(out, endEvent(key, sp))
 		}
 	}
 	return out

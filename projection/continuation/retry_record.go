@@ -57,7 +57,7 @@ type raceLoss struct {
 // parseRetryRecord returns nil if content has no form that a retry needs.
 func parseRetryRecord(run *Run, content []byte, at event.Offset) *retryRecord {
 	if name := textOf(content, "retry"); name != "" {
-		return &retryRecord{record: record{name: name, offset: at}, run: run, isRetry: true}
+		return &retryRecord{name: name, offset: at, run: run, isRetry: true}
 	}
 	r := parseRecord(content, at)
 	if r == nil {

@@ -102,7 +102,7 @@ func (f formatSpec) replacements(groups []messageGroup, replies []Reply) []*mess
 // these is never restored.
 func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *messageGroup {
 	reply := &originalReply{pieces: pieces}
-	whole := &messageGroup{message: message{role: "assistant"}, original: reply}
+	whole := &messageGroup{role: "assistant", original: reply}
 	var transcriptText, originalText []byte
 	for _, g := range groups {
 		if g.role == "activity" {

@@ -129,7 +129,7 @@ var unescaper = strings.NewReplacer("%25", "%", "%2F", "/", "%23", "#")
 
 // insert adds a step below the nearest known step around it. A name is a path, such as "plan#1/tool:CALL#1".
 func (b *Builder) insert(name string, first event.Record) *step {
-	s := &step{Step: event.Step{Name: name, Offset: first.Offset, StartedAt: first.Time}}
+	s := &step{Name: name, Offset: first.Offset, StartedAt: first.Time}
 	for outer := name; s.parent == nil && strings.Contains(outer, "/"); {
 		outer = outer[:strings.LastIndexByte(outer, '/')]
 		s.parent = b.named[outer]

@@ -120,7 +120,7 @@ func (s *simulation) limitRuns() {
 		s.t.Fatal(err)
 	}
 	if s.forgets() { // the API accepts no time that fits into a seed
-		forget := command.SetRetention{Retention: event.Retention{MaxRuns: &kept, ForgetAfterMs: new(int64(2000))}}
+		forget := command.SetRetention{MaxRuns: &kept, ForgetAfterMs: new(int64(2000))}
 		if _, err := s.cluster.Node(s.cluster.Leader()).Propose(s.ctx, forget); err != nil {
 			s.t.Fatal(err)
 		}

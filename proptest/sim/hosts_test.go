@@ -183,7 +183,7 @@ func (h *host) serve() {
 	roll(s.seed, h.name).Shuffle(len(urls), func(i, k int) { urls[i], urls[k] = urls[k], urls[i] })
 	c := s.cluster.Client(client.Config{Servers: urls, HTTPClient: &http.Client{Transport: h}})
 	options := steps.Host{
-		Config: steps.Config{MaxTakeovers: s.maxTakeovers, Drain: h.drain, DrainWithin: drainWithin, Result: true, Summarize: s.summarize(h.name)},
+		MaxTakeovers: s.maxTakeovers, Drain: h.drain, DrainWithin: drainWithin, Result: true, Summarize: s.summarize(h.name),
 		Holder: event.HolderID(h.name), Concurrency: s.concurrency, LeaseMs: s.lease.Milliseconds(), Logger: slog.New(slog.DiscardHandler),
 	}
 	if s.queue {

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-var latest = client.View{Read: client.Read{Linearizable: true}}
+var latest = client.View{Linearizable: true}
 
 // observe notes the changes of all runs. After a restore, it takes those that it has missed from the backup.
 func (s *simulation) observe() {

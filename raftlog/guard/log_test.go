@@ -47,7 +47,7 @@ func (f *faultyLog) DeleteRange(min, max uint64) error {
 }
 
 func entryLog(index uint64, raw string) *raft.Log {
-	data := command.AppendEntry(nil, command.Entry{Time: 1, Commands: []command.Command{&command.Append{Batch: event.Batch{Run: "r", Events: []event.Event{{Raw: []byte(raw)}}}}}})
+	data := command.AppendEntry(nil, command.Entry{Time: 1, Commands: []command.Command{&command.Append{Run: "r", Events: []event.Event{{Raw: []byte(raw)}}}}})
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}
 }
 

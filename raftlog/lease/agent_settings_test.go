@@ -51,8 +51,8 @@ func TestWindowsDoNotCountWhileASettingHoldsRunsBack(t *testing.T) {
 		s.take(s.enter("h", "", 3))
 		s.offer("new", nil)
 		s.configure(a)
-		s.change("no window", windowOf(window(0)))
-		s.change("given up", func(v *command.LeaseView) { v.State, v.TakeoverMs = event.LeaseStateReleased, window(0) })
+		s.change("no window", windowOf(new(int64(0))))
+		s.change("given up", func(v *command.LeaseView) { v.State, v.TakeoverMs = event.LeaseStateReleased, new(int64(0)) })
 		if s.pass(time.Minute); !s.Idle() {
 			t.Errorf("%s: the lessor counts time", name)
 		}

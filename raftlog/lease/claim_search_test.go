@@ -87,7 +87,7 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"create": func(t *rapid.T) {
 				for range rapid.IntRange(1, 8).Draw(t, "runs") {
-					d := &command.Dispatch{Limit: limits.Draw(t, "limit"), Job: event.Job{Priority: priorities.Draw(t, "priority")}}
+					d := &command.Dispatch{Limit: limits.Draw(t, "limit"), Priority: priorities.Draw(t, "priority")}
 					thread := threads.Draw(t, "thread")
 					served.arrive(s.runs, thread)
 					s.offerIn(thread, event.RunID(fmt.Sprint("r", len(s.runs))), d)

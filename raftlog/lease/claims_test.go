@@ -35,7 +35,7 @@ func (s *stage) offer(id event.RunID, d *command.Dispatch) { s.offerIn(event.Thr
 
 func (s *stage) offerIn(thread event.ThreadID, id event.RunID, d *command.Dispatch) {
 	s.change(id, func(v *command.LeaseView) {
-		*v = command.LeaseView{Run: id, Tail: 1, TakeoverMs: window(1000), Offer: command.Offer{Thread: thread, Order: uint64(len(s.runs) + 1), Dispatch: d}}
+		*v = command.LeaseView{Run: id, Tail: 1, TakeoverMs: new(int64(1000)), Offer: command.Offer{Thread: thread, Order: uint64(len(s.runs) + 1), Dispatch: d}}
 	})
 }
 

@@ -49,7 +49,7 @@ func (o *offer) hasSlot() bool {
 func (rr *readyRuns) joinCohort(o *offer) {
 	c := rr.cohortOf(o)
 	if c == nil {
-		c = &cohort{agent: o.agent(), limit: rr.limitOf(o), max: o.dispatch.Limit.Max, windowPause: windowPause{until: neverBegun}}
+		c = &cohort{agent: o.agent(), limit: rr.limitOf(o), max: o.dispatch.Limit.Max, until: neverBegun}
 		if c.limit.cohorts[c.max] == nil {
 			c.limit.cohorts[c.max] = make(map[event.AgentName]*cohort)
 		}

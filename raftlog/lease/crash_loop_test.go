@@ -139,7 +139,7 @@ func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
 // The lease of the caller would expire first, because its last renewal has let the child in.
 func TestTheLikelyCauseGetsTheNextHostFirst(t *testing.T) {
 	t.Parallel()
-	s, alone := newStage(), &command.Dispatch{TakenOver: true, Suspicion: command.Suspicion{Deaths: 2, AtOnce: 1}}
+	s, alone := newStage(), &command.Dispatch{TakenOver: true, Deaths: 2, AtOnce: 1}
 	s.offer("caller", alone)
 	s.offer("child", alone)
 	want(t, "at first", s.take(s.enter("a", "", 10)), "caller")

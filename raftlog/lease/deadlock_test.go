@@ -34,9 +34,9 @@ var callingAgents = []event.AgentName{"a", "b", "c"}
 
 func (c *callers) anyDispatch() command.Dispatch {
 	return command.Dispatch{
-		Agent: rapid.SampledFrom(callingAgents).Draw(c.t, "agent"),
-		Limit: rapid.SampledFrom([]event.Limit{{Key: "k", Max: 1}, {}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(c.t, "limit"),
-		Job:   event.Job{Priority: rapid.SampledFrom([]event.Priority{"", event.PriorityHigh}).Draw(c.t, "priority")},
+		Agent:    rapid.SampledFrom(callingAgents).Draw(c.t, "agent"),
+		Limit:    rapid.SampledFrom([]event.Limit{{Key: "k", Max: 1}, {}, {Key: "k", Max: 2}, {Key: "l", Max: 1}}).Draw(c.t, "limit"),
+		Priority: rapid.SampledFrom([]event.Priority{"", event.PriorityHigh}).Draw(c.t, "priority"),
 	}
 }
 

@@ -28,7 +28,7 @@ func givenBack(t *testing.T) (*stage, *Waiter) {
 	want(t, "the first claim", s.take(s.enterAs("old", "", 1)), "r")
 	s.change("r", func(v *command.LeaseView) {
 		back := command.GivenBack{}.After(&command.GiveBack{Epoch: v.Epoch, Instance: command.InstanceOf("old")}, 0)
-		v.State, v.TakeoverMs, v.Offer.Dispatch = event.LeaseStateReleased, window(60_000), &command.Dispatch{GivenBack: back}
+		v.State, v.TakeoverMs, v.Offer.Dispatch = event.LeaseStateReleased, new(int64(60_000)), &command.Dispatch{GivenBack: back}
 	})
 	return s, s.enterAs("old", "", 1)
 }

@@ -12,7 +12,7 @@ import (
 func loneSuspects(ids ...event.RunID) *stage {
 	s := newStage()
 	for _, id := range ids {
-		s.offer(id, &command.Dispatch{TakenOver: true, Suspicion: command.Suspicion{Deaths: 2, AtOnce: 1}})
+		s.offer(id, &command.Dispatch{TakenOver: true, Deaths: 2, AtOnce: 1})
 	}
 	return s
 }

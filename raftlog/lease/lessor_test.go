@@ -13,13 +13,11 @@ import (
 
 const second = time.Second
 
-func window(ms int64) *int64 { return &ms }
-
 // held returns a run with a lease of 10 s and no takeover window.
 func held(run event.RunID) command.LeaseView {
 	return command.LeaseView{
 		Run: run, Epoch: 1, Tail: 4, Holder: "h", LeaseMs: 10_000, State: event.LeaseStateHeld,
-		TakeoverMs: window(0), Renewed: true,
+		TakeoverMs: new(int64(0)), Renewed: true,
 	}
 }
 
@@ -68,8 +66,8 @@ func TestVerdicts(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"window 0: ends as soon as the lease lapsed": {sees(r), pass(10*second - 1), pass(1, expire), pass(second)},
 		"a window: lapses, then ends": {
-			sees(with(r, windowOf(window(5000)))), pass(10*second - 1), pass(1, expiry),
-			{changed: views(with(with(r, windowOf(window(5000))), expired)), finished: expiry}, pass(5*second - 1), pass(1, expire),
+			sees(with(r, windowOf(new(int64(5000))))), pass(10*second - 1), pass(1, expiry),
+			{changed: views(with(with(r, windowOf(new(int64(5000)))), expired)), finished: expiry}, pass(5*second - 1), pass(1, expire),
 		},
 		"window 0 and a standby: lapses, and ends when the standby is gone": {
 			sees(r), pass(9 * second), {standBy: 2000}, pass(second, expiry),
@@ -89,21 +87,21 @@ func TestVerdicts(t *testing.T) {
 		"a renewal may shorten":                  {sees(r), {renew: 1000}, pass(second, expire)},
 		"an append does not shorten":             {sees(r), {renew: 60_000}, sees(with(r, appended)), pass(59 * second)},
 		"gaps are added":                         {sees(r), {stall: time.Hour}, pass(10*second - 1), {stall: second}, pass(1, expire)},
-		"gaps are added to windows":              {sees(with(with(r, released), windowOf(window(1000)))), {stall: time.Hour}, pass(second, expire)},
+		"gaps are added to windows":              {sees(with(with(r, released), windowOf(new(int64(1000))))), {stall: time.Hour}, pass(second, expire)},
 		"an acquisition is a new lease":          {sees(r), pass(9 * second), sees(with(r, func(v *command.LeaseView) { v.Epoch++ })), pass(9 * second)},
-		"a released run has its window":          {sees(r), pass(9 * second), sees(with(with(r, released), windowOf(window(2000)))), pass(2*second - 1), pass(1, expire)},
+		"a released run has its window":          {sees(r), pass(9 * second), sees(with(with(r, released), windowOf(new(int64(2000))))), pass(2*second - 1), pass(1, expire)},
 		"a released run with window 0 ends":      {sees(r), sees(with(r, released), expire)},
 		"released, never ending":                 {sees(with(with(r, windowOf(nil)), released)), pass(time.Hour)},
-		"never leased, with a window":            {sees(command.LeaseView{Run: "r", TakeoverMs: window(2000)}), pass(2*second - 1), pass(1, command.ExpireRun{Run: "r"})},
-		"never leased, appends change nothing":   {sees(command.LeaseView{Run: "r", TakeoverMs: window(2000)}), pass(second), sees(command.LeaseView{Run: "r", Tail: 1, TakeoverMs: window(2000), Renewed: true}), pass(second, command.ExpireRun{Run: "r", Tail: 1})},
+		"never leased, with a window":            {sees(command.LeaseView{Run: "r", TakeoverMs: new(int64(2000))}), pass(2*second - 1), pass(1, command.ExpireRun{Run: "r"})},
+		"never leased, appends change nothing":   {sees(command.LeaseView{Run: "r", TakeoverMs: new(int64(2000))}), pass(second), sees(command.LeaseView{Run: "r", Tail: 1, TakeoverMs: new(int64(2000)), Renewed: true}), pass(second, command.ExpireRun{Run: "r", Tail: 1})},
 		"ended":                                  {sees(r), sees(with(r, func(v *command.LeaseView) { v.Ended = true })), pass(time.Hour)},
 		"a cancel is enforced after withinMs":    {sees(r), sees(with(r, cancelled)), pass(3*second - 1), pass(1, enforce)},
 		"a renewal does not put a cancel off":    {sees(r), sees(with(r, cancelled)), pass(2 * second), {renew: 60_000}, pass(second, enforce)},
 		"a cancel seen again is not a new one":   {sees(with(r, cancelled)), pass(2 * second), sees(with(r, cancelled)), pass(second, enforce)},
 		"cancelled and lapsed":                   {sees(with(r, func(v *command.LeaseView) { cancelled(v); v.CancelWithinMs = 60_000 })), pass(10*second, enforce)},
-		"cancelled and nobody holds the lease":   {sees(with(with(r, windowOf(window(9000))), expired)), sees(with(with(with(r, windowOf(window(9000))), expired), cancelled), enforce)},
-		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(window(5000))), expired)), pass(4 * second), sees(with(with(r, windowOf(window(5000))), appended)), pass(10*second, command.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
-		"a lapsed holder's renewal holds an end": {sees(with(with(r, windowOf(window(5000))), expired)), pass(4 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
+		"cancelled and nobody holds the lease":   {sees(with(with(r, windowOf(new(int64(9000)))), expired)), sees(with(with(with(r, windowOf(new(int64(9000)))), expired), cancelled), enforce)},
+		"a lapsed holder revives by an append":   {sees(with(with(r, windowOf(new(int64(5000)))), expired)), pass(4 * second), sees(with(with(r, windowOf(new(int64(5000)))), appended)), pass(10*second, command.ExpireLease{Run: "r", Epoch: 1, Tail: 5})},
+		"a lapsed holder's renewal holds an end": {sees(with(with(r, windowOf(new(int64(5000)))), expired)), pass(4 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
 		"a lock lapses":                          {sees(lock), pass(5*second - 1), pass(1, command.ExpireLock{Name: "r", Epoch: 1})},
 		"a free lock is forgotten":               {sees(lock), sees(command.LeaseView{Run: "r", Lock: true, Ended: true}), pass(time.Hour)},
 		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, command.ExpireLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
@@ -147,7 +145,7 @@ func TestRestartGivesFullTerms(t *testing.T) {
 	t.Parallel()
 	short := with(held("short"), func(v *command.LeaseView) { v.LeaseMs = 100 })
 	long := held("long")
-	open := with(with(held("window"), released), windowOf(window(0)))
+	open := with(with(held("window"), released), windowOf(new(int64(0))))
 	cancelRequested := with(with(held("asked"), cancelled), func(v *command.LeaseView) { v.CancelWithinMs = 0 })
 	ended := with(held("ended"), func(v *command.LeaseView) { v.Ended = true })
 	l := New()
@@ -172,9 +170,9 @@ func TestRenewals(t *testing.T) {
 	t.Parallel()
 	l := New()
 	l.Changed(views(held("r"), with(held("lapsed"), expired), with(held("released"), released),
-		with(held("asked"), cancelled), command.LeaseView{Run: "never", TakeoverMs: window(1000)},
+		with(held("asked"), cancelled), command.LeaseView{Run: "never", TakeoverMs: new(int64(1000))},
 		with(held("late"), func(v *command.LeaseView) { v.LeaseMs = 1 })))
-	l.Changed(views(with(with(held("lapsed"), expired), windowOf(window(60_000)))))
+	l.Changed(views(with(with(held("lapsed"), expired), windowOf(new(int64(60_000))))))
 	l.Advance(2*time.Millisecond, true)
 	if due := l.Due(1); len(due) != 1 { // one of two: "late" or "released"
 		t.Fatalf("due %v", due)
@@ -313,7 +311,7 @@ func BenchmarkRenew(b *testing.B) {
 // no effect if it does not come from the holder.
 func TestHeard(t *testing.T) {
 	t.Parallel()
-	r := with(held("r"), windowOf(window(5000)))
+	r := with(held("r"), windowOf(new(int64(5000))))
 	for name, c := range map[string]struct {
 		view  command.LeaseView
 		epoch event.Epoch
@@ -349,8 +347,8 @@ func TestDueAnyway(t *testing.T) {
 	t.Parallel()
 	l := New()
 	l.Advance(second, true)
-	cancelledLater := with(with(held("held"), cancelled), windowOf(window(0)))
-	gone := with(with(with(held("r"), expired), cancelled), windowOf(window(60_000)))
+	cancelledLater := with(with(held("held"), cancelled), windowOf(new(int64(0))))
+	gone := with(with(with(held("r"), expired), cancelled), windowOf(new(int64(60_000))))
 	l.Changed(views(held("other"), cancelledLater, gone))
 	if due := l.DueAnyway(9); !reflect.DeepEqual(due, verdicts(enforce)) {
 		t.Errorf("%+v", due)

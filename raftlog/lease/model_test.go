@@ -91,7 +91,7 @@ func (m *model) pick(t *rapid.T) *modelRun {
 
 var (
 	terms   = rapid.SampledFrom([]int64{100, 1000, 1500, 5000})
-	windows = rapid.SampledFrom([]*int64{nil, window(0), window(500), window(4000)})
+	windows = rapid.SampledFrom([]*int64{nil, new(int64(0)), new(int64(500)), new(int64(4000))})
 	passing = rapid.SampledFrom([]time.Duration{0, 50 * time.Millisecond, 400 * time.Millisecond, second, 3 * second})
 )
 

@@ -34,19 +34,17 @@ type readyRuns struct {
 
 func newReadyRuns(pauses *windowPauses) *readyRuns {
 	return &readyRuns{
-		agents: agents{
-			pauseOfAll:       windowPause{until: neverBegun},
-			pauseOfUnoffered: windowPause{until: neverBegun},
-			agentPauses:      make(map[event.AgentName]*windowPause),
-		},
-		byAgent:      make(map[event.AgentName]*tenantQueues),
-		turns:        turns{agents: make(map[event.AgentName]*agentTurns)},
-		limits:       make(map[event.LimitKey]*limit),
-		holders:      make(holders),
-		suspects:     make(suspectsBelow),
-		byKey:        make(map[event.IdempotencyKey][]*offer),
-		windowPauses: pauses,
-		dirtyAgents:  make(map[event.AgentName]struct{}),
+		pauseOfAll:       windowPause{until: neverBegun},
+		pauseOfUnoffered: windowPause{until: neverBegun},
+		agentPauses:      make(map[event.AgentName]*windowPause),
+		byAgent:          make(map[event.AgentName]*tenantQueues),
+		turns:            turns{agents: make(map[event.AgentName]*agentTurns)},
+		limits:           make(map[event.LimitKey]*limit),
+		holders:          make(holders),
+		suspects:         make(suspectsBelow),
+		byKey:            make(map[event.IdempotencyKey][]*offer),
+		windowPauses:     pauses,
+		dirtyAgents:      make(map[event.AgentName]struct{}),
 	}
 }
 

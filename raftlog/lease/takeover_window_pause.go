@@ -35,7 +35,7 @@ type windowPauses struct {
 func newWindowPauses(now func() time.Duration) *windowPauses {
 	return &windowPauses{
 		now: now, ending: make(map[*windowPause]struct{}),
-		liveHosts: liveHosts{groups: make(map[claimTarget][]*presence), holders: make(map[host]*presence), sweepAt: minSweep},
+		groups: make(map[claimTarget][]*presence), holders: make(map[host]*presence), sweepAt: minSweep,
 	}
 }
 

@@ -36,9 +36,9 @@ func (a Abstaining) Intercept(rpc raft.RPC) bool {
 	var rejection any
 	switch c := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		rejection = &raft.RequestPreVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: c.ProtocolVersion}}
+		rejection = &raft.RequestPreVoteResponse{ProtocolVersion: c.ProtocolVersion}
 	case *raft.RequestVoteRequest:
-		rejection = &raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: c.ProtocolVersion}}
+		rejection = &raft.RequestVoteResponse{ProtocolVersion: c.ProtocolVersion}
 	}
 	if rejection == nil || !a.Abstains() {
 		return false

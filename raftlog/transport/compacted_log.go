@@ -112,7 +112,7 @@ func (m *Matching) pass(rpc raft.RPC) bool {
 // Campaign makes Raft stand for election at once, as if its leader had asked for this.
 func (m *Matching) Campaign() {
 	m.pass(raft.RPC{
-		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
+		Command:  &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax},
 		RespChan: make(chan raft.RPCResponse, 1),
 	})
 }

@@ -31,7 +31,7 @@ func (h *Heartbeats) SetHeartbeatHandler(func(raft.RPC)) { h.Matching.SetHeartbe
 func (h *Heartbeats) respond(rpc raft.RPC) {
 	beat, storedTerm := rpc.Command.(*raft.AppendEntriesRequest), h.term()
 	rpc.Respond(&raft.AppendEntriesResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: beat.ProtocolVersion}, Term: max(storedTerm, beat.Term), Success: beat.Term >= storedTerm,
+		ProtocolVersion: beat.ProtocolVersion, Term: max(storedTerm, beat.Term), Success: beat.Term >= storedTerm,
 	}, nil)
 	if beat.Term < storedTerm {
 		return

@@ -29,7 +29,7 @@ type Archive struct {
 
 // New returns an archive. It sends no request. The caller must call [Archive.Close].
 func New(cfg Config, logger *slog.Logger) *Archive {
-	a := &Archive{node: node{Config: cfg.withDefaults(), logger: logger}}
+	a := &Archive{Config: cfg.withDefaults(), logger: logger}
 	a.ctx, a.stop = context.WithCancel(context.Background())
 	a.reader = newReader(a.ctx, a.Store, a.CacheBytes, logger)
 	return a

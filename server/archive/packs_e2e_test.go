@@ -37,7 +37,7 @@ func TestFullPackMovesAtOnce(t *testing.T) {
 					id := event.RunID(fmt.Sprint(w, "-", i))
 					for _, cmd := range []command.Command{
 						command.CreateRun{Run: id, Thread: event.ThreadID(id), Grammar: event.GrammarLenient},
-						&command.Append{Batch: event.Batch{Run: id, Events: []event.Event{runError}}},
+						&command.Append{Run: id, Events: []event.Event{runError}},
 					} {
 						if r, err := node.Propose(t.Context(), cmd); err != nil || r.Refusal != nil {
 							t.Error(err, r.Refusal)

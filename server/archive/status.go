@@ -28,8 +28,8 @@ func (a *Archive) Status(ctx context.Context) (event.ArchiveStatus, error) {
 func (a *Archive) Local() event.ArchiveStatus {
 	s := a.State.Archive()
 	status := event.ArchiveStatus{
-		ArchiveSetting: event.ArchiveSetting{Enabled: s.Enabled, KeepLocalMs: s.KeepLocalMs},
-		ArchivedRuns:   int64(s.Runs), WaitingRuns: int64(s.WaitingRuns),
+		Enabled: s.Enabled, KeepLocalMs: s.KeepLocalMs,
+		ArchivedRuns: int64(s.Runs), WaitingRuns: int64(s.WaitingRuns),
 		Packs: int64(s.Packs), Bytes: int64(s.Bytes), InheritedPacks: int64(s.InheritedPacks),
 	}
 	if a.Store != nil {

@@ -57,7 +57,7 @@ func TestFromAppendToTail(t *testing.T) {
 		}
 	}
 	server := writer.Handler(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		if _, err := w.Log.Propose(req.Context(), &command.Append{Batch: event.Batch{Run: "r"}}); err != nil {
+		if _, err := w.Log.Propose(req.Context(), &command.Append{Run: "r"}); err != nil {
 			t.Error(err)
 		}
 	}))

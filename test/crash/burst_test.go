@@ -70,7 +70,7 @@ func TestBurst(t *testing.T) {
 	for i, offsets := range written {
 		acked += len(offsets)
 		for k, at := range offsets {
-			page, err := g.Client.Events(t.Context(), event.RunID(fmt.Sprintf("burst-%d", i)), client.EventsQuery{From: at, Limit: 1, Read: client.Read{Linearizable: true}})
+			page, err := g.Client.Events(t.Context(), event.RunID(fmt.Sprintf("burst-%d", i)), client.EventsQuery{From: at, Limit: 1, Linearizable: true})
 			if err != nil || len(page.Records) == 0 || !bytes.Contains(page.Records[0].Raw, fmt.Appendf(nil, `"value":%d}`, k)) {
 				t.Errorf("append %d of client %d, acknowledged at %d, is not there: %v", k, i, at, err)
 			}

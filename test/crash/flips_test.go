@@ -301,7 +301,7 @@ func (f *flipper) readAll(ctx context.Context, s *Supervised) error {
 		return err
 	}
 	for run, want := range f.runs {
-		page, err := cl.Events(ctx, run, client.EventsQuery{Limit: 10000, Read: client.Read{Linearizable: true}})
+		page, err := cl.Events(ctx, run, client.EventsQuery{Limit: 10000, Linearizable: true})
 		if err != nil {
 			var p *client.Problem
 			if errors.As(err, &p) && p.Status < 500 || errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) {

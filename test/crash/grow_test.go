@@ -177,7 +177,7 @@ func (g *growth) follow() {
 	g.shell(g.block(n1, "systemctl restart"))
 	stop()
 	for _, n := range g.Nodes {
-		run, err := g.client(g.url(n)).Run(g.t.Context(), "r", client.View{Read: client.Read{Linearizable: true}})
+		run, err := g.client(g.url(n)).Run(g.t.Context(), "r", client.View{Linearizable: true})
 		if err != nil || uint64(run.Tail) != count.Load() {
 			g.t.Errorf("%s has %d of %d events: %v", n.ID, run.Tail, count.Load(), err)
 		}

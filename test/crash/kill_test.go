@@ -109,7 +109,7 @@ func readAll(t *testing.T, url string, run event.RunID) (raws []string) {
 		t.Fatal(err)
 	}
 	for {
-		page, err := cl.Events(t.Context(), run, client.EventsQuery{From: event.Offset(len(raws)), Read: client.Read{Linearizable: true}})
+		page, err := cl.Events(t.Context(), run, client.EventsQuery{From: event.Offset(len(raws)), Linearizable: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -154,7 +154,7 @@ func (s *restarts) readBack(t *testing.T) {
 		}
 		var got []string
 		for page := (event.Page{}); !page.Ended; {
-			page, err = one.Events(t.Context(), "r", client.EventsQuery{From: event.Offset(len(got)), Limit: 3, Read: client.Read{Linearizable: true}})
+			page, err = one.Events(t.Context(), "r", client.EventsQuery{From: event.Offset(len(got)), Limit: 3, Linearizable: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -187,7 +187,7 @@ func (s *restarts) rehydrate(t *testing.T) {
 	}
 	say(s.h, `{"type":"TEXT_MESSAGE_START","messageId":"m","role":"assistant"}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"hello"}`,
 		`{"type":"TEXT_MESSAGE_END","messageId":"m"}`)
-	was, err := s.cl.Transcript(t.Context(), "r", client.View{Read: client.Read{Linearizable: true}})
+	was, err := s.cl.Transcript(t.Context(), "r", client.View{Linearizable: true})
 	if err != nil || len(was.Messages) == 0 {
 		t.Fatalf("%d messages, %v", len(was.Messages), err)
 	}
@@ -201,7 +201,7 @@ func (s *restarts) rehydrate(t *testing.T) {
 		t.Fatal(err)
 	}
 	say(h, `{"type":"RUN_STARTED","threadId":"t","runId":"r2","input":{"messages":[`+strings.Join(messages, ",")+`]}}`)
-	is, err := s.cl.Transcript(t.Context(), "r2", client.View{Read: client.Read{Linearizable: true}})
+	is, err := s.cl.Transcript(t.Context(), "r2", client.View{Linearizable: true})
 	if err != nil || fmt.Sprint(is.Messages) != fmt.Sprint(was.Messages) {
 		t.Errorf("the fresh run's transcript is %v, the old one's %v, error %v", is.Messages, was.Messages, err)
 	}

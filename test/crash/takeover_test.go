@@ -57,7 +57,7 @@ func TestTakeoverUnseen(t *testing.T) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			r := &taken{t: t, c: g.Client, self: self, h: &h, agent: agent{Run: event.RunID(fmt.Sprint("run-", k)), Seed: seed + uint64(k), Servers: g.URLs()}}
+			r := &taken{t: t, c: g.Client, self: self, h: &h, Run: event.RunID(fmt.Sprint("run-", k)), Seed: seed + uint64(k), Servers: g.URLs()}
 			r.play()
 		})
 	}
@@ -182,7 +182,7 @@ func (r *taken) play() {
 			_ = p.cmd.Process.Signal(syscall.SIGSTOP)
 			sleepers = append(sleepers, p)
 		case 2:
-			run, err := r.c.Run(context.Background(), r.Run, client.View{Read: client.Read{Linearizable: true}})
+			run, err := r.c.Run(context.Background(), r.Run, client.View{Linearizable: true})
 			if err != nil {
 				r.t.Errorf("%s: %v", r.Run, err)
 			}
@@ -258,7 +258,7 @@ func (r *taken) saw(raw string) {
 func (r *taken) holds(k int) bool {
 	var ended bool
 	await.Until(r.t, fmt.Sprintf("host %d has the lease of %s", k, r.Run), func() bool {
-		run, err := r.c.Run(context.Background(), r.Run, client.View{Read: client.Read{Linearizable: true}})
+		run, err := r.c.Run(context.Background(), r.Run, client.View{Linearizable: true})
 		ended = err == nil && run.Ended
 		return ended || err == nil && run.Lease.Holder == holder(k, r.Run)
 	})

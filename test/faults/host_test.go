@@ -66,7 +66,7 @@ func (h *host) let() {
 func (h *host) acquire(ctx context.Context) history.Op {
 	a := client.Acquisition{Holder: holder(h.id), LeaseMs: leaseMs, Wait: time.Duration(h.rnd.IntN(leaseMs)) * time.Millisecond}
 	if h.rnd.IntN(3) == 0 {
-		if run, err := h.c.Run(ctx, h.p.h.Run, client.View{Read: client.Read{Linearizable: true}}); err == nil {
+		if run, err := h.c.Run(ctx, h.p.h.Run, client.View{Linearizable: true}); err == nil {
 			a.IfEpoch, a.Steal = &run.Epoch, true
 		}
 	}

@@ -188,7 +188,7 @@ func (p *party) read(ctx context.Context, cl *client.Client, rnd *rand.Rand) {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(rnd.IntN(150)) * time.Millisecond) // the pause of a reader
 		o := p.call(reader, history.Read)
-		page, err := cl.Events(context.WithoutCancel(ctx), p.h.Run, client.EventsQuery{Limit: 10_000, Read: client.Read{Linearizable: true}})
+		page, err := cl.Events(context.WithoutCancel(ctx), p.h.Run, client.EventsQuery{Limit: 10_000, Linearizable: true})
 		if errors.Is(err, client.ErrUnavailable) {
 			continue // a failed read gives no information
 		}

@@ -37,7 +37,7 @@ func (r replica) readAll(run event.RunID) []event.Record {
 
 func (r replica) read(run event.RunID) (all []event.Record, _ error) {
 	for {
-		page, err := r.client.Events(context.Background(), run, client.EventsQuery{From: event.Offset(len(all)), Limit: 10_000, Read: client.Read{Linearizable: true}})
+		page, err := r.client.Events(context.Background(), run, client.EventsQuery{From: event.Offset(len(all)), Limit: 10_000, Linearizable: true})
 		if all = append(all, page.Records...); err != nil || len(page.Records) == 0 || len(all) >= int(page.Tail) {
 			return all, err
 		}

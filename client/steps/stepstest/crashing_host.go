@@ -57,7 +57,7 @@ func (t *trial) startHost() (*host, error) {
 	}
 	for name, agent := range h.agents {
 		serving := steps.Host{
-			Config: steps.Config{Result: true}, Agent: name, Prefix: t.prefix, Holder: h.holder, LeaseMs: longLeaseMs,
+			Result: true, Agent: name, Prefix: t.prefix, Holder: h.holder, LeaseMs: longLeaseMs,
 			OnEnd: h.ended, Logger: t.test.cluster.logger(),
 		}
 		if name == "" {
@@ -164,7 +164,7 @@ func (w *work) Returned(s probe.Step) { w.host.trial.change(func() { w.calls[s.N
 func (w *work) Reached(kind probe.Point, s probe.Step) {
 	h, t := w.host, w.host.trial
 	// The site identifies the same point in another trial. A child run has another thread than the tested run.
-	p := point{site: site{kind: kind, step: s.Name, inChild: w.run.ThreadID != t.thread(), agent: w.run.Agent}, at: time.Now()}
+	p := point{kind: kind, step: s.Name, inChild: w.run.ThreadID != t.thread(), agent: w.run.Agent, at: time.Now()}
 	if p.site == t.slow.site {
 		_ = sleep.For(h.life, t.slow.delay) // it ends early when the host dies
 	}

@@ -368,7 +368,7 @@ func TestSummariesInCrashTestAndCheck(t *testing.T) {
 
 	c := stepstest.NewCluster(t)
 	left := make(chan error, 1)
-	c.Serve(steps.Host{Config: steps.Config{Summarize: summarize}, OnEnd: func(_ event.Run, err error) { left <- err }}, agent)
+	c.Serve(steps.Host{Summarize: summarize, OnEnd: func(_ event.Run, err error) { left <- err }}, agent)
 	if _, err := c.Client.CreateRun(t.Context(), client.NewRun{Input: input}); err != nil {
 		t.Fatal(err)
 	}

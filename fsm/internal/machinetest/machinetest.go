@@ -156,7 +156,7 @@ func Event(t TB, raw string) event.Event {
 // Append returns the command that appends events to a run.
 func Append(t TB, run event.RunID, raws ...string) *command.Append {
 	t.Helper()
-	a := &command.Append{Batch: event.Batch{Run: run}}
+	a := &command.Append{Run: run}
 	for _, raw := range raws {
 		a.Events = append(a.Events, Event(t, raw))
 	}

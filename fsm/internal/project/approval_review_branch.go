@@ -17,7 +17,7 @@ func followsInterruptedRun(runs []*state.RunRead, id, parent event.RunID, interr
 	// Queued runs count, because they get their turns before this one does.
 	turns := inTurnOrder(slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return isSkipped(s.Run) && s.Run.ID != parent }))
 	if !slices.ContainsFunc(turns, func(s *state.RunRead) bool { return s.Run.ID == id }) {
-		turns = append(turns, &state.RunRead{Run: &stored.Run{Head: stored.Head{ID: id, Parent: parent}}})
+		turns = append(turns, &state.RunRead{Run: &stored.Run{ID: id, Parent: parent}})
 	}
 	branch, missing := followBack(turns, id, func(turns []*state.RunRead, i int) event.RunID {
 		if turns[i].Run.Parent == "" && i > 0 {

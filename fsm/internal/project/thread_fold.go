@@ -3,6 +3,7 @@ package project
 import (
 	"context"
 	"crypto/sha256"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
@@ -97,13 +98,13 @@ func (f *threadFolder) addPrefixes() {
 
 // restoreNearest restores the fold from the last checkpoint, and returns where to continue.
 func (f *threadFolder) restoreNearest(to event.Offset) (run int, from event.Offset) {
-	for i := len(f.prefixes) - 1; i >= 0; i-- {
+	for i, v := range slices.Backward(f.prefixes) {
 		s := f.runs[i]
 		limit := s.Run.Tail
 		if i == len(f.runs)-1 {
 			limit = to
 		}
-		encoded, at, err := s.Store.ReadCheckpoint(f.prefixes[i], limit)
+		encoded, at, err := s.Store.ReadCheckpoint(v, limit)
 		if err == nil && encoded == nil {
 			continue
 		}

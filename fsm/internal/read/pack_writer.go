@@ -206,7 +206,7 @@ func (p *PackWriter) open(sid stored.StreamID) (src *state.RunRead, archived *st
 			return event.ErrRunDeleted
 		// The run is deleted, but forks still read its records.
 		case r == nil:
-			r = &stored.Run{Head: stored.Head{LogHead: stored.LogHead{SID: sid, Tail: archived.Tail(), Chain: archived.Chain}}}
+			r = &stored.Run{SID: sid, Tail: archived.Tail(), Chain: archived.Chain}
 		case !r.Ended():
 			return &event.RunActive{}
 		}
@@ -217,7 +217,7 @@ func (p *PackWriter) open(sid stored.StreamID) (src *state.RunRead, archived *st
 		}
 		if err == nil {
 			// Hold keeps the view open after this function, until src is closed.
-			src = &state.RunRead{Run: r, LogRead: state.LogRead{LogHead: r.LogHead, View: v.Hold(), ArchiveAccess: state.ArchiveAccess{Pointer: pointer}}}
+			src = &state.RunRead{Run: r, LogHead: r.LogHead, View: v.Hold(), Pointer: pointer}
 		}
 		return err
 	})

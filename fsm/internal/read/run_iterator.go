@@ -30,7 +30,7 @@ func (r ListedRun) Read(s *state.State) (*state.RunRead, error) {
 	}
 	// lister.changed has the runs with changes that are not in Badger yet. Such a run is opened from the current state.
 	if _, changed := r.lister.changed[r.SID]; !changed {
-		return &state.RunRead{Run: r.Run, LogRead: state.LogRead{LogHead: r.LogHead, View: r.lister.Hold(), ArchiveAccess: r.archive}}, nil
+		return &state.RunRead{Run: r.Run, LogHead: r.LogHead, View: r.lister.Hold(), ArchiveAccess: r.archive}, nil
 	}
 	return UnlessDeleted(s, r.ID)
 }
@@ -99,7 +99,7 @@ func readBySID(s *state.State, sid stored.StreamID) (read *state.RunRead, err er
 		switch r, inMemory := s.MemoryRun(sid); {
 		// Only Badger has the head. It is read below, without the lock.
 		case !inMemory:
-			read = &state.RunRead{LogRead: state.LogRead{View: s.View(), ArchiveAccess: s.ArchiveAccess()}}
+			read = &state.RunRead{View: s.View(), ArchiveAccess: s.ArchiveAccess()}
 		// The run has changes in memory, and is opened with a copy of its head. If r is nil instead, the run was deleted.
 		case r != nil:
 			read = s.OpenRun(new(*r))

@@ -100,8 +100,8 @@ func (l *lister) takeSnapshot(s *state.State, q *event.RunQuery, few fewRuns) er
 	return s.Lookup(func() error {
 		overlays := s.Overlays()
 		// The overlays are sorted newest first. Go backwards, so that a newer change replaces an older one.
-		for i := len(overlays) - 1; i >= 0; i-- {
-			for sid, r := range overlays[i].Runs {
+		for _, overlay := range slices.Backward(overlays) {
+			for sid, r := range overlay.Runs {
 				// A run that is deleted or does not match stays nil. That hides its older head in Badger.
 				l.changed[sid] = nil
 				if r != nil && matches(r, q) {

@@ -164,7 +164,7 @@ func fireCommand(s *stored.Schedule, now time.Time) (*command.FireSchedule, erro
 	run, err := command.ScheduledRun(&s.SchedulePlan, s.ID, toEventTime(table.Latest(next, now)))
 	// In a secure cluster, the run is created in the name of the access key that has set the schedule.
 	if s.Owner.Key != "" {
-		run.Sender = &event.Sender{Creator: event.Creator{Key: s.Owner.Key}, Writes: true}
+		run.Sender = &event.Sender{Key: s.Owner.Key, Writes: true}
 	}
 	c.Next, c.Run = toEventTime(table.After(now)), &run
 	return c, err

@@ -3,6 +3,7 @@ package read
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
@@ -49,8 +50,8 @@ func NewThreadSnapshot(s *state.State, id event.ThreadID) (*ThreadSnapshot, erro
 			return err
 		}
 		overlays := s.Overlays()
-		for i := len(overlays) - 1; i >= 0; i-- {
-			t.applyOverlay(overlays[i])
+		for _, overlay := range slices.Backward(overlays) {
+			t.applyOverlay(overlay)
 		}
 		for sid, r := range t.runs {
 			if r != nil {
@@ -89,9 +90,7 @@ func (t *ThreadSnapshot) applyOverlay(o *stored.Overlay) {
 			t.positions[at.Ordinal] = p
 		}
 	}
-	for id, i := range o.Interrupts[t.fp] {
-		t.interrupts[id] = i
-	}
+	maps.Copy(t.interrupts, o.Interrupts[t.fp])
 }
 
 // at returns the run at a position, nil if it was deleted.

@@ -32,10 +32,9 @@ func existingRun(tx *transaction, id event.RunID) (*stored.Run, event.Refusal, e
 // newRun returns a run that is not part of the state yet. position is that of the command in its log entry, and becomes part of
 // the run's internal id (SID). strict says that its events must follow the strict grammar.
 func newRun(tx *transaction, position int, id event.RunID, thread event.ThreadID, parent event.RunID, strict bool) *stored.Run {
-	return &stored.Run{Head: stored.Head{
-		ID: id, Thread: thread, Parent: parent, LogHead: stored.LogHead{SID: stored.NewStreamID(tx.index, position)}, Strict: strict,
-		Status: event.StatusRunning, StartedAt: tx.now, UpdatedAt: tx.now, Tagged: tx.level >= command.LevelSafeDefaults,
-	}}
+	return &stored.Run{
+		ID: id, Thread: thread, Parent: parent, SID: stored.NewStreamID(tx.index, position), Strict: strict,
+		Status: event.StatusRunning, StartedAt: tx.now, UpdatedAt: tx.now, Tagged: tx.level >= command.LevelSafeDefaults}
 }
 
 // addRun adds a new run to the state.

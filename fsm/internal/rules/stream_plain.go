@@ -97,7 +97,7 @@ func equal[T comparable](a, b *T) bool {
 // createNewStream creates a stream with an unused name.
 func createNewStream(tx *transaction, position int, c *command.CreateStream) (command.Result, error) {
 	s := &stored.Stream{
-		LogHead: stored.LogHead{SID: stored.NewStreamID(tx.index, position)}, Name: c.Name, ContentType: c.ContentType, Closed: c.Closed,
+		SID: stored.NewStreamID(tx.index, position), Name: c.Name, ContentType: c.ContentType, Closed: c.Closed,
 		TtlSeconds: c.TTLSeconds, ExpiresAt: c.ExpiresAt, Touched: tx.clocks().Uptime, CreateKey: c.Key,
 	}
 	if c.Fork != nil {

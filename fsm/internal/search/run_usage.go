@@ -29,7 +29,7 @@ func (f *Finder) OwnUsage(ctx context.Context, id event.RunID) (event.TokenSum, 
 		var summary event.Summary
 		summary, err = f.RunSummary(ctx, id)
 		tokens = event.Tokens{InputTokens: summary.InputTokens, OutputTokens: summary.OutputTokens, CachedInputTokens: summary.CachedInputTokens}
-		sum.addGap(costGap{UsageGap: event.UsageGap{Reason: event.GapNotIndexed}})
+		sum.addGap(costGap{Reason: event.GapNotIndexed})
 	case tally != nil:
 		rows.AddRun(tally, run.Status)
 		pricing.addRun(tally, found.startedAt)

@@ -33,7 +33,7 @@ func addHistory(t machinetest.TB, m *machinetest.Machine, from, to uint64) {
 	for from < to {
 		var group []command.Command
 		for ; from < to && len(group) < 500; from++ {
-			group = append(group, &command.Append{Batch: event.Batch{Run: historyRun(from), Events: events}})
+			group = append(group, &command.Append{Run: historyRun(from), Events: events})
 		}
 		m.Must(t, group...)
 	}

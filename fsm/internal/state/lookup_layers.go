@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -149,8 +151,8 @@ func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Pr
 	}
 	// Apply the changes of the overlays on top, the older one first. Then compare the number with the count in the log's head.
 	overlays := l.Overlays()
-	for i := len(overlays) - 1; i >= 0; i-- {
-		for id, p := range overlays[i].Producers[r.SID] {
+	for _, overlay := range slices.Backward(overlays) {
+		for id, p := range overlay.Producers[r.SID] {
 			if p.Forgotten {
 				delete(all, id)
 			} else {

@@ -30,9 +30,9 @@ type AfterFailure struct {
 // isIdle reports whether a later run has done nothing, so that the new retry may pass it. It is asked only about runs for which
 // [mayBeIdle] is true. If it is nil, no run is passed.
 func FindAfterFailure(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (AfterFailure, error) {
-	search := laterRunSearch{failed: failed, first: failed, level: level}
-	// If the retry of an earlier run has passed the failed run itself, the thread has continued without it.
-	search.MovedOn = failed.Dispatch.Passed()
+	search := laterRunSearch{failed: failed, first: failed, level: level,
+		// If the retry of an earlier run has passed the failed run itself, the thread has continued without it.
+		MovedOn: failed.Dispatch.Passed()}
 	if level >= command.LevelEndings {
 		var err error
 		if search.first, err = findFirst(s, failed); err != nil {

@@ -98,8 +98,8 @@ func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (
 		}
 		// Apply the changes of the overlays on top, the older one first.
 		overlays := l.Overlays()
-		for n := len(overlays) - 1; n >= 0; n-- {
-			overlays[n].InterruptsOf(thread, all)
+		for _, overlay := range slices.Backward(overlays) {
+			overlay.InterruptsOf(thread, all)
 		}
 	}
 	return all, stored.ProveInterrupts(t, all)

@@ -472,7 +472,7 @@ func TestResponsesShowOnlyWhatTheCallerMayRead(t *testing.T) {
 			{"PUT", "/v1/stream/__ds/subscriptions/ID:sub", `{"type":"pull-wake","pattern":"initech:a/*","wake_stream":"initech:w"}`, [3]string{}, nil},
 		} {
 			for _, id := range []string{"acme", "globex"} {
-				for _, path := range strings.Fields(strings.ReplaceAll(r.paths, "ID", id)) {
+				for path := range strings.FieldsSeq(strings.ReplaceAll(r.paths, "ID", id)) {
 					for who, credential := range map[string]string{"a stranger": stranger, "a page of another thread": page} {
 						a := s.do(credential, r.method, path, strings.ReplaceAll(r.body, "ID", id), r.headers...)
 						shown := strings.NewReplacer("globex:hidden-thread", "", "acme:hidden-thread", "").Replace(a.body) // the request has this id

@@ -45,7 +45,7 @@ func TestReadsWithoutALeader(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				h.node.commit(&command.Append{Batch: event.Batch{Run: run, Events: events}})
+				h.node.commit(&command.Append{Run: run, Events: events})
 			}
 		})
 		elect()

@@ -47,7 +47,7 @@ func TestETagsOfAForgottenRun(t *testing.T) {
 		tags[path] = h.must(200, "GET", path, "").header.Get("ETag")
 	}
 	for _, c := range []command.Command{
-		command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, command.DeleteRun{Run: "r"}, command.ForgetRun{Run: "r"}, command.SetRetention{},
+		command.SetRetention{ForgetAfterMs: new(int64)}, command.DeleteRun{Run: "r"}, command.ForgetRun{Run: "r"}, command.SetRetention{},
 	} {
 		h.node.commit(c)
 	}

@@ -105,7 +105,7 @@ func TestPromptSearchesAnEndedRunOnce(t *testing.T) {
 func TestCachesOfAForgottenRun(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.node.commit(command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
+	h.node.commit(command.SetRetention{ForgetAfterMs: new(int64)})
 	for _, head := range []string{"first", "again"} {
 		own := "own-" + head
 		h.append("r", userMessageIn("u-"+head, `"Q"`), storedReply("r-1-1", own), `{"type":"RUN_FINISHED","result":"`+own+`"}`)

@@ -52,7 +52,7 @@ func (t *replayTest) store(events ...string) {
 		t.Error(err)
 	}
 	epoch := t.node.run("r").Epoch
-	t.node.commit(&command.Append{Batch: event.Batch{Run: "r", Epoch: &epoch, Events: parsed}})
+	t.node.commit(&command.Append{Run: "r", Epoch: &epoch, Events: parsed})
 }
 
 // log returns the stored events, one per line.

@@ -144,7 +144,7 @@ func TestCursorsIntoPurgedHistory(t *testing.T) {
 func TestReaderOfAForgottenThread(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.node.commit(command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
+	h.node.commit(command.SetRetention{ForgetAfterMs: new(int64)})
 	s, thread := h.sse("/v1/threads/t/events"), sha256.Sum256([]byte("t"))
 	var last event.Ordinal
 	for n, id := range []string{"a", "b", "c"} {

@@ -121,7 +121,7 @@ func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
 		for _, fate := range []string{"kept", "deleted", "forgotten"} {
 			t.Run(name+"/"+fate, func(t *testing.T) {
 				h, key := start(t), event.StepKey("a", "call#1")
-				h.node.commit(command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64(1))}})
+				h.node.commit(command.SetRetention{ForgetAfterMs: new(int64(1))})
 				h.enqueue("a", "t", "")
 				h.claim("")
 				h.host(200, 1, "a/calls", fmt.Sprintf(`{"calls":[{"key":%q,"agent":"child"%s}]}`, key, c.option))

@@ -30,7 +30,7 @@ func TestScheduleAcrossElections(t *testing.T) {
 				s, err := cl.Schedule(ctx, put.ID)
 				return err == nil && s.LastRunID == id
 			})
-			run, err := cl.Run(ctx, id, client.View{Read: client.Read{Linearizable: true}})
+			run, err := cl.Run(ctx, id, client.View{Linearizable: true})
 			if err != nil || run.Agent != "digest" || run.Job != (event.Job{KeepWaiting: true, Priority: event.PriorityLow, ScheduledAt: at}) {
 				t.Fatalf("%+v, %v", run, err)
 			}

@@ -39,7 +39,7 @@ func TestTailsDuringAppends(t *testing.T) {
 			t.Errorf("%s: %d events, want %d", name, len(got), want)
 		}
 	}
-	for from := 0; from < 10; from++ {
+	for from := range 10 {
 		readers.Go(func() { check("sse", from, h.readSSE("r", from, events)) })
 		readers.Go(func() { check("sse in pieces", from, h.readSSE("r", from, 7)) })
 		readers.Go(func() { check("ndjson", from, h.readLines("r", from)) })

@@ -78,7 +78,7 @@ func operations(h *History) []porcupine.Operation {
 		}
 	}
 	if end := c.clusters(); int(end) < len(c.log) {
-		s := &step{Op: Op{Client: clients(h.Ops), Kind: Append, Outcome: Done, First: end}, ends: true, cluster: true}
+		s := &step{Client: clients(h.Ops), Kind: Append, Outcome: Done, First: end, ends: true, cluster: true}
 		for _, r := range c.log[end:] {
 			s.Events = append(s.Events, string(r.Raw))
 		}

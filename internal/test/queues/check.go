@@ -99,7 +99,7 @@ func (m *model) checkWriters(r *run) {
 	}
 	var records []event.Record
 	await.NoError(m.p.t, fmt.Sprint("read ", r.RunID), func() error {
-		page, err := m.p.client.Events(m.p.t.Context(), r.RunID, client.EventsQuery{Limit: 1000, Read: client.Read{Linearizable: true}})
+		page, err := m.p.client.Events(m.p.t.Context(), r.RunID, client.EventsQuery{Limit: 1000, Linearizable: true})
 		records = page.Records
 		return err
 	})

@@ -12,7 +12,7 @@ import (
 // The moves of hosts.
 
 func appending(w *Workload, r event.Run, raws ...string) *command.Append {
-	c := &command.Append{Batch: event.Batch{Run: r.RunID, Events: parse(raws...), Expect: sometimes(w, 4, &r.Tail), Producer: w.producer()}}
+	c := &command.Append{Run: r.RunID, Events: parse(raws...), Expect: sometimes(w, 4, &r.Tail), Producer: w.producer()}
 	if r.Epoch > 0 {
 		c.Epoch = &r.Epoch
 	}

@@ -11,7 +11,7 @@ func changeCluster(w *Workload) {
 	node := of(w, "n1", "n2")
 	w.sendOne(
 		command.LeaderStart{Term: w.state.LeaderTerm() + 1, ClusterID: w.name("c")},
-		command.SetMember{ClusterMember: command.ClusterMember{ID: node, DirID: "d", HTTP: "h:1", Voter: w.oneIn(2)}},
+		command.SetMember{ID: node, DirID: "d", HTTP: "h:1", Voter: w.oneIn(2)},
 		command.DropMember{ID: node},
 		command.RaiseLevel{Level: of(w, command.LevelMembers, w.state.Roster().Level)},
 		command.Refound{ClusterID: w.name("c")},
@@ -19,11 +19,11 @@ func changeCluster(w *Workload) {
 }
 
 func setRetention(w *Workload) {
-	w.send(command.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), MaxRuns: sometimes(w, 2, new(int64(1)))}})
+	w.send(command.SetRetention{MaxAgeMs: w.ms(), MaxRuns: sometimes(w, 2, new(int64(1)))})
 }
 
 func setForgetting(w *Workload) {
-	w.send(command.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), ForgetAfterMs: new(of[int64](w, 0, 0, 300))}})
+	w.send(command.SetRetention{MaxAgeMs: w.ms(), ForgetAfterMs: new(of[int64](w, 0, 0, 300))})
 }
 
 func changeArchive(w *Workload) {
@@ -36,9 +36,8 @@ func changeArchive(w *Workload) {
 }
 
 func setAgent(w *Workload) {
-	c := command.SetAgent{Agent: w.agent(), AgentPatch: event.AgentPatch{
-		Paused: new(w.oneIn(4)), Concurrency: sometimes(w, 2, new(of(w, 0, 0, 1, 3))), KeepWaiting: sometimes(w, 2, new(w.oneIn(2))),
-	}}
+	c := command.SetAgent{Agent: w.agent(),
+		Paused: new(w.oneIn(4)), Concurrency: sometimes(w, 2, new(of(w, 0, 0, 1, 3))), KeepWaiting: sometimes(w, 2, new(w.oneIn(2)))}
 	w.sendOne(c, c, command.PauseAgents{Paused: w.oneIn(4)})
 }
 

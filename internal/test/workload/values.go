@@ -56,7 +56,7 @@ func (w *Workload) sender() *event.Sender {
 	if !w.uses(senders, 1) {
 		return nil
 	}
-	return &event.Sender{Creator: event.Creator{Key: w.keyID(), Sub: sometimes(w, 2, "ana")}, Writes: w.oneIn(3)}
+	return &event.Sender{Key: w.keyID(), Sub: sometimes(w, 2, "ana"), Writes: w.oneIn(3)}
 }
 
 // note adds the id of a run that a command may create.

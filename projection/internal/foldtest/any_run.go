@@ -3,6 +3,7 @@ package foldtest
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/runlog/runlog/event"
 	"pgregory.net/rapid"
@@ -32,15 +33,16 @@ func anyEvent(t *rapid.T) json.RawMessage {
 		path := func() string {
 			return pick(`""`, `"/a"`, `"/a/b"`, `"/x/-"`, `"/x/0"`, `"/x/01"`, `"/x/9"`, `"/~1"`, `"q"`)
 		}
-		out := "["
+		var out strings.Builder
+		out.WriteString("[")
 		for i := range rapid.IntRange(0, 3).Draw(t, "ops") {
 			if i > 0 {
-				out += ","
+				out.WriteString(",")
 			}
-			out += fmt.Sprintf(`{"op":%s,"path":%s,"from":%s,"value":%s}`,
-				pick(`"add"`, `"add"`, `"replace"`, `"remove"`, `"move"`, `"copy"`, `"test"`, `"wish"`), path(), path(), pick(`1`, `{"b":{}}`, `[1]`))
+			out.WriteString(fmt.Sprintf(`{"op":%s,"path":%s,"from":%s,"value":%s}`,
+				pick(`"add"`, `"add"`, `"replace"`, `"remove"`, `"move"`, `"copy"`, `"test"`, `"wish"`), path(), path(), pick(`1`, `{"b":{}}`, `[1]`)))
 		}
-		return out + "]"
+		return out.String() + "]"
 	}
 	message := func() string {
 		return pick(
@@ -53,14 +55,15 @@ func anyEvent(t *rapid.T) json.RawMessage {
 			`{"id":"z","role":"narrator"}`)
 	}
 	messages := func() string {
-		out := "["
+		var out strings.Builder
+		out.WriteString("[")
 		for i := range rapid.IntRange(0, 4).Draw(t, "messages") {
 			if i > 0 {
-				out += ","
+				out.WriteString(",")
 			}
-			out += message()
+			out.WriteString(message())
 		}
-		return out + "]"
+		return out.String() + "]"
 	}
 	f := fmt.Sprintf
 	events := []func() string{

@@ -301,7 +301,7 @@ func modelGet(doc any, path string) (any, bool) {
 	if path == "" {
 		return doc, true
 	}
-	for _, tok := range strings.Split(path[1:], "/") {
+	for tok := range strings.SplitSeq(path[1:], "/") {
 		switch d := doc.(type) {
 		case map[string]any:
 			v, ok := d[tok]

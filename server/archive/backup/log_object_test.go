@@ -146,7 +146,7 @@ func BenchmarkLogObject(b *testing.B) {
 				for range batch {
 					e, err := event.ParseEvent(fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m1","delta":"%x"}`, rnd.Uint64()))
 					must(b, err)
-					entry.Commands = append(entry.Commands, &command.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("run-", rnd.IntN(1000))), Events: []event.Event{e}}})
+					entry.Commands = append(entry.Commands, &command.Append{Run: event.RunID(fmt.Sprint("run-", rnd.IntN(1000))), Events: []event.Event{e}})
 				}
 				logs = append(logs, &raft.Log{Index: i + 1, Term: 1, Data: command.AppendEntry(nil, entry)})
 				size += len(logs[i].Data)

@@ -24,7 +24,7 @@ import (
 // runOf returns an ended run. Its events have the times 1000, 1001 and so on.
 func runOf(id event.RunID, events ...string) Run {
 	r := Run{
-		Run:        event.Run{RunID: id, ThreadID: "t", Status: event.StatusCompleted, StartedAt: 1000, EndedAt: new(event.Time(2000)), Tail: event.Offset(len(events))},
+		RunID: id, ThreadID: "t", Status: event.StatusCompleted, StartedAt: 1000, EndedAt: new(event.Time(2000)), Tail: event.Offset(len(events)),
 		Transcript: projection.New(projection.KindTranscript),
 		Tools:      projection.New(projection.KindTools),
 	}

@@ -305,7 +305,7 @@ func (a *actor) awaitInterrupt() (interrupt string) {
 
 func (a *actor) thread() client.Thread {
 	a.t.Helper()
-	thread, err := a.Thread(a.ctx, a.session, client.ThreadQuery{Read: client.Read{Linearizable: true}})
+	thread, err := a.Thread(a.ctx, a.session, client.ThreadQuery{Linearizable: true})
 	if err != nil {
 		a.t.Fatal(err)
 	}

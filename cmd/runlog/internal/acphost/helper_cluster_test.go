@@ -201,7 +201,7 @@ func (s *stage) lastOf(kind string) string {
 func (s *stage) ended(id event.RunID) event.Run {
 	s.t.Helper()
 	read := func() event.Run {
-		run, _ := s.Run(s.ctx, id, client.View{Read: client.Read{Linearizable: true}}) // the next attempt may succeed
+		run, _ := s.Run(s.ctx, id, client.View{Linearizable: true}) // the next attempt may succeed
 		return run
 	}
 	return await.Value(s.t, string(id)+" has ended", read, func(run event.Run) bool { return run.Ended })

@@ -167,7 +167,7 @@ func TestRunOfAnotherClient(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		transcript, err := s.Transcript(s.ctx, run.RunID, client.View{Read: client.Read{Linearizable: true}})
+		transcript, err := s.Transcript(s.ctx, run.RunID, client.View{Linearizable: true})
 		if err != nil || len(transcript.Messages) != 2 || transcript.Messages[1].Text() != "hello" {
 			t.Fatalf("the transcript is %+v, %v", transcript.Messages, err)
 		}

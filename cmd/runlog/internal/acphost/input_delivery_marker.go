@@ -22,7 +22,7 @@ type progress struct {
 }
 
 func progressOf(ctx context.Context, c *client.Client, run event.Run) (reached progress, err error) {
-	page, err := c.Events(ctx, run.RunID, client.EventsQuery{Limit: markedWithin, Read: client.Read{MinOffset: run.Tail}})
+	page, err := c.Events(ctx, run.RunID, client.EventsQuery{Limit: markedWithin, MinOffset: run.Tail})
 	if err != nil || len(page.Records) == 0 {
 		return reached, err
 	}

@@ -18,7 +18,7 @@ import (
 func forget(t *testing.T, cluster *testcluster.Cluster, id event.RunID) {
 	t.Helper()
 	for _, c := range []command.Command{
-		command.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, command.DeleteRun{Run: id}, command.ForgetRun{Run: id},
+		command.SetRetention{ForgetAfterMs: new(int64)}, command.DeleteRun{Run: id}, command.ForgetRun{Run: id},
 	} {
 		if _, err := cluster.Node(cluster.Leader()).Propose(t.Context(), c); err != nil && !errors.Is(err, event.ErrStaleVerdict) {
 			t.Fatal(err)

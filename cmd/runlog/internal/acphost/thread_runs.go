@@ -84,7 +84,7 @@ func runsAround(ctx context.Context, c *client.Client, thread event.ThreadID, id
 // eachEvent reads the events of a run up to its known tail.
 func eachEvent(ctx context.Context, c *client.Client, run event.Run, do func(json.RawMessage)) error {
 	for from := event.Offset(0); from < run.Tail; {
-		page, err := c.Events(ctx, run.RunID, client.EventsQuery{From: from, Read: client.Read{MinOffset: run.Tail}})
+		page, err := c.Events(ctx, run.RunID, client.EventsQuery{From: from, MinOffset: run.Tail})
 		if err != nil {
 			return err
 		}

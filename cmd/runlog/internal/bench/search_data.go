@@ -150,7 +150,7 @@ func (c *searchCmd) writeState(ctx context.Context, dir string, recorded [][]eve
 		}
 		commands = append(commands,
 			command.CreateRun{Run: recordedID(i), Thread: event.ThreadID(fmt.Sprint("thread-", i/c.ThreadRuns)), Grammar: event.GrammarLenient},
-			&command.Append{Batch: event.Batch{Run: recordedID(i), Events: events}})
+			&command.Append{Run: recordedID(i), Events: events})
 		if (i+1)%runsPerEntry == 0 || i+1 == c.Runs {
 			index++
 			applied.Entry{Index: index, Term: 1, Data: command.AppendEntry(nil, command.Entry{Time: began + event.Time(i), Commands: commands})}.ApplyTo(state)

@@ -41,8 +41,7 @@ func readConfig(path string) (map[string]any, error) {
 	}
 	if !json.Valid(b) {
 		err = json.Unmarshal(b, new(any)) // returns the reason
-		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			before := b[:max(syntax.Offset-1, 0)] // without the wrong byte: if it is a line break, it must not count
 			return nil, fmt.Errorf("%s, line %d: %w", path, 1+bytes.Count(before, []byte("\n")), err)
 		}

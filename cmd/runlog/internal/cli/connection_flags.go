@@ -115,11 +115,12 @@ func TrustAdvice(err error) string {
 
 // WebUIURL returns the address of a node's web UI, or of one run in it.
 func WebUIURL(server string, run ...event.RunID) string {
-	link := strings.TrimSuffix(server, "/") + "/ui"
+	var link strings.Builder
+	link.WriteString(strings.TrimSuffix(server, "/") + "/ui")
 	for _, id := range run {
-		link += "/runs/" + url.PathEscape(string(id))
+		link.WriteString("/runs/" + url.PathEscape(string(id)))
 	}
-	return link
+	return link.String()
 }
 
 // DevServers are the nodes of runlog dev with its default ports.

@@ -84,7 +84,7 @@ func (s *quickstartRun) assignRoles(ctx context.Context, nodes []supervise.Node)
 	if err != nil {
 		return err
 	}
-	if _, err := cl.Run(ctx, sample.RunID, client.View{Read: client.Read{Linearizable: true}}); !errors.Is(err, event.ErrRunNotFound) {
+	if _, err := cl.Run(ctx, sample.RunID, client.View{Linearizable: true}); !errors.Is(err, event.ErrRunNotFound) {
 		if err == nil {
 			err = fmt.Errorf("the data already contains run %s: choose another --data directory", sample.RunID)
 		}

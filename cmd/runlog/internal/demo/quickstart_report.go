@@ -22,7 +22,7 @@ func (s *quickstartRun) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	view := client.View{Read: client.Read{MinOffset: event.Offset(len(s.sent))}}
+	view := client.View{MinOffset: event.Offset(len(s.sent))}
 	transcript, err := cl.Transcript(ctx, sample.RunID, view)
 	if err != nil {
 		return err

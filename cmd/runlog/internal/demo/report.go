@@ -14,7 +14,7 @@ import (
 // This file prints the results of `runlog demo`, and checks that they are right.
 
 // latest reads all that was acknowledged.
-var latest = client.View{Read: client.Read{Linearizable: true}}
+var latest = client.View{Linearizable: true}
 
 // checkTakeover prints the transcript of a run that was taken over. It returns an error unless the transcript has the plan of
 // the first host and the reply of the second, and the second host has skipped the finished steps.

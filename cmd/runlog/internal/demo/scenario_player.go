@@ -163,7 +163,7 @@ func (d *scenario) host(ctx context.Context, name string, r demoRun) (*demoHost,
 			}
 		}
 		_ = h.cmd.Wait() // its error output says more than its exit code
-		d.post(ctx, hostMessage{host: h, hostReport: hostReport{Text: strings.TrimSpace(errorText.String())}, gone: true})
+		d.post(ctx, hostMessage{host: h, Text: strings.TrimSpace(errorText.String()), gone: true})
 	}()
 	return h, nil
 }

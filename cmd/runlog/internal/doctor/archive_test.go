@@ -35,7 +35,7 @@ func TestArchive(t *testing.T) {
 		{func(s *status) { s.Problem, s.BaseAt = event.CodeArchiveConflict, nil }, Problem, "archive_conflict"},
 		{func(s *status) { s.Problem = "of_a_later_version" }, Problem, "of_a_later_version"},
 	} {
-		s := status{ArchiveSetting: event.ArchiveSetting{Enabled: true}, URL: "s3://b", BaseAt: hour(29), ArchivedRuns: 1, BackedUpIndex: 9}
+		s := status{Enabled: true, URL: "s3://b", BaseAt: hour(29), ArchivedRuns: 1, BackedUpIndex: 9}
 		c.change(&s)
 		var r Report
 		Archive(&r, &s, now)

@@ -125,7 +125,7 @@ func (j *Job) reportNamesakes(ctx context.Context, tenant string, names []event.
 
 // hasThreads reports whether the id of any thread begins with tenant. It is false if the list cannot be read.
 func (j *Job) hasThreads(ctx context.Context, tenant string) bool {
-	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1, Read: client.Read{Linearizable: true}}) {
+	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1, Linearizable: true}) {
 		if err == nil {
 			return true
 		}

@@ -42,7 +42,7 @@ func (j *Job) checkGrants(ctx context.Context, report *Report) error {
 
 // list returns the threads with the prefix, including those that another node has just acknowledged.
 func (j *Job) list(ctx context.Context) (threads []event.ThreadSummary, err error) {
-	q := client.ThreadListQuery{Prefix: j.Prefix, Limit: event.MaxRunLimit, Read: client.Read{Linearizable: true}}
+	q := client.ThreadListQuery{Prefix: j.Prefix, Limit: event.MaxRunLimit, Linearizable: true}
 	for t, err := range j.Client.ListThreads(ctx, q) {
 		if err != nil {
 			return nil, err

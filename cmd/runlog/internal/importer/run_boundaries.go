@@ -119,7 +119,7 @@ func (s *layoutBuilder) start(e eventfile.Entry) *runInProgress {
 	run, id := s.current, recordedID(e, "runId", "run_id")
 	// The current run continues in two cases: it has had no RUN_STARTED yet, or the event directly repeats its RUN_STARTED.
 	if run == nil || run.ended || run.started && (s.previous != event.TypeRunStarted || id != run.id) {
-		run = &runInProgress{runExtent: runExtent{first: len(s.events)}}
+		run = &runInProgress{first: len(s.events)}
 		s.runs = append(s.runs, &run.runExtent)
 	}
 	if e.Header.Type == event.TypeRunStarted {

@@ -94,7 +94,7 @@ func (l *runImport) idsOfAttempt(n int) ids {
 
 // findOrCreate reads first, because a creation with a holder would acquire the open run of a host.
 func (l *runImport) findOrCreate(ctx context.Context, chosen ids) (event.Run, error) {
-	run, err := l.cl.Run(ctx, chosen.run, client.View{Read: client.Read{Linearizable: true}})
+	run, err := l.cl.Run(ctx, chosen.run, client.View{Linearizable: true})
 	if !errors.Is(err, event.ErrRunNotFound) {
 		return run, err
 	}
@@ -182,7 +182,7 @@ func (l *runImport) hasAll(ctx context.Context, run event.Run, events []event.Ev
 	if run.Tail <= last || run.Status != event.StatusLost && run.Status != event.StatusCancelled {
 		return run.Tail > last, nil
 	}
-	page, err := l.cl.Events(ctx, run.RunID, client.EventsQuery{From: last, Limit: 1, Read: client.Read{Linearizable: true}})
+	page, err := l.cl.Events(ctx, run.RunID, client.EventsQuery{From: last, Limit: 1, Linearizable: true})
 	if err != nil || len(page.Records) == 0 {
 		return false, err
 	}

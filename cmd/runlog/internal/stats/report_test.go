@@ -37,7 +37,7 @@ func TestPagesAddUp(t *testing.T) {
 		doubled = `"runs":{"failed":2},"toolCalls":4,"failedToolCalls":2,"inputTokens":20,"outputTokens":6,"cachedInputTokens":8,` +
 			`"cost":{"usd":0.3,"complete":false,"unpricedModels":["x"]}`
 	)
-	report, requests := reportOf(t, event.StatsQuery{RunFilter: event.RunFilter{Until: new(event.Time(day + 5))}, By: event.ByCause},
+	report, requests := reportOf(t, event.StatsQuery{Until: new(event.Time(day + 5)), By: event.ByCause},
 		`{"since":25,"runs":{"failed":2},"tools":[{"name":"a","calls":1,"p50Ms":5},{"name":"b","calls":1,"denied":1,"p50Ms":5}],`+priced+`,
 		"usage":[{"model":"m","inputTokens":10,"priceKey":"m",`+priced+`}],"archivedRuns":1,
 		"intervals":[{"start":20,"end":30,`+figures+`,`+priced+`},{"start":30,"end":40,`+figures+`}],"groupsComplete":true,

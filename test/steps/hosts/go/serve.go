@@ -17,8 +17,8 @@ func serve(j job, o serveOptions) (drain func(within time.Duration)) {
 	draining := make(chan struct{})
 	host := steps.Host{
 		// The suite names the time of a drain only when it begins. So ctx ends the drain.
-		Config: steps.Config{MaxTakeovers: o.MaxTakeovers, Drain: draining, DrainWithin: time.Hour, Result: o.Result},
-		Agent:  event.AgentName(o.Agent), Prefix: o.Prefix, Concurrency: o.Concurrency, LeaseMs: o.LeaseMs,
+		MaxTakeovers: o.MaxTakeovers, Drain: draining, DrainWithin: time.Hour, Result: o.Result,
+		Agent: event.AgentName(o.Agent), Prefix: o.Prefix, Concurrency: o.Concurrency, LeaseMs: o.LeaseMs,
 	}
 	if limits := o.Summarize; limits != nil {
 		host.Summarize = &steps.Summarize{AboveChars: limits.AboveChars, KeepChars: limits.KeepChars, Write: j.summary}

@@ -83,7 +83,7 @@ func children() []int {
 	lists, _ := filepath.Glob("/proc/self/task/*/children") // the pattern is valid
 	for _, path := range lists {
 		list, _ := os.ReadFile(path) // a thread that has ended has no children
-		for _, field := range bytes.Fields(list) {
+		for field := range bytes.FieldsSeq(list) {
 			if pid, err := strconv.Atoi(string(field)); err == nil {
 				all = append(all, pid)
 			}

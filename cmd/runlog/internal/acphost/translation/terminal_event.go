@@ -70,8 +70,7 @@ func (s *Scribe) readCodexStatus(meta json.RawMessage) {
 // the response.
 func (s *Scribe) Fail(code string, err error) []event.Event {
 	fields := []any{"type", "RUN_ERROR", "message", err.Error(), "code", code}
-	var agentErr *jsonrpc.Error
-	if errors.As(err, &agentErr) {
+	if agentErr, ok := errors.AsType[*jsonrpc.Error](err); ok {
 		fields = []any{"type", "RUN_ERROR", "message", explain(agentErr), "code", code, "rawEvent", agentErr}
 	}
 	out := s.Interrupt(code)
