@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { crashTest } from "../testing.js";
 import { recordsOf } from "./hosts.js";
-import { releasedPackage } from "./releases.js";
+import { oldThreads, restoreThread } from "./old-runs.js";
 import { startCluster, until } from "./stage.js";
 
 /**
@@ -194,64 +194,47 @@ describe("an inbox that waits without a signal", { concurrency: true }, () => {
     assert.deepEqual(await log.result((await log.ask({}, { agent })).runId), [0, 1]);
   });
 
-  describe("in a run of the last release", () => {
+  describe("in a run of level 18", () => {
     /**
-     * Lets a host of the last release play a race, and leave in the step after it.
-     * @param {number} sleepMs
-     * @param {boolean} isMessageFirst whether the message comes before the race, or after that host has left
+     * Restores a run whose host has paid, has played a race, and has left in the step after it.
+     * @param {string} name
      */
-    async function racedEarlier(sleepMs, isMessageFirst) {
+    async function racedEarlier(name) {
       const log = runlog(cluster.urls);
-      const { runId, threadId } = await log.ask({});
-      const say = () => log.ask(stop, { threadId, onBusy: "enqueue" });
-      const early = isMessageFirst ? await say() : undefined;
+      const old = oldThreads("inbox-races-18")[name];
+      const runId = await restoreThread(cluster, old);
+      const message = old.runs[0].takes?.[0] ?? (await log.ask(stop, { threadId: old.threadId, onBusy: "enqueue" }));
       /** @type {string[]} */
       const effects = [];
-      /** @type {(hasSignal: boolean, last: () => unknown) => (run: Run) => Promise<unknown>} */
-      const agent = (hasSignal, last) => async (run) => {
+      /** @type {(hasSignal: boolean) => (run: Run) => Promise<unknown>} */
+      const agent = (hasSignal) => async (run) => {
         const over = new AbortController();
         const signal = hasSignal ? over.signal : undefined;
         await run.step("pay", () => effects.push("pay"));
-        const first = await Promise.race([run.inbox("inbox", { waitMs: hourMs, signal }), run.sleep("nap", sleepMs)]);
+        const first = await Promise.race([run.inbox("inbox", { waitMs: hourMs, signal }), run.sleep("nap", hourMs)]);
         over.abort();
-        return run.step("last", last).then(() => first?.length ?? 0);
+        return run.step("last", () => effects.push("last")).then(() => first?.length ?? 0);
       };
-      const leaving = new AbortController();
-      const old = (await load("index")).runlog(cluster.urls);
-      const leave = () => (leaving.abort(), new Promise(() => {}));
-      await (
-        await old.record(agent(false, leave), { runId, signal: leaving.signal })
-      ).done;
-      const message = early ?? (await say());
       /** @type {(runId: string, hasSignal?: boolean) => Promise<import("../index.js").Outcome>} */
-      const host = async (runId, hasSignal = false) =>
-        (
-          await log.record(
-            agent(hasSignal, () => effects.push("last")),
-            { runId },
-          )
-        ).done;
+      const host = async (runId, hasSignal = false) => (await log.record(agent(hasSignal), { runId })).done;
       return { log, runId, host, effects, takenBy: async () => (await log.run(message.runId))?.takenBy };
     }
-    /** @type {ReturnType<typeof releasedPackage>} */
-    let load;
-    before(() => void (load = releasedPackage(cluster.dir)));
 
     it("is replayed if it has its result", async () => {
-      const { runId, host, effects, takenBy } = await racedEarlier(hourMs, true);
+      const { runId, host, effects, takenBy } = await racedEarlier("an inbox that has won a race");
       const { status, result } = await host(runId);
-      assert.deepEqual([status, result, effects, await takenBy()], ["completed", 1, ["pay", "last"], runId]);
+      assert.deepEqual([status, result, effects, await takenBy()], ["completed", 1, ["last"], runId]);
     });
 
     it("fails the run if it is still open, and a retry with a signal continues", async () => {
-      const { log, runId, host, effects, takenBy } = await racedEarlier(1, false);
+      const { log, runId, host, effects, takenBy } = await racedEarlier("an inbox that has lost a race");
       assert.match(String((await host(runId)).error), needsSignal);
-      assert.deepEqual([effects, await takenBy()], [["pay"], undefined]);
+      assert.deepEqual([effects, await takenBy()], [[], undefined]);
 
       // The queued message would be the next turn, which the retry must pass.
       const retry = await log.retry(runId, { force: true });
       const { status, result } = await host(retry.runId, true);
-      assert.deepEqual([status, result, effects], ["completed", 0, ["pay", "last"]]);
+      assert.deepEqual([status, result, effects], ["completed", 0, ["last"]]);
     });
   });
 });

@@ -21,6 +21,7 @@ const cancelled = '{"status":"interrupted","reason":"cancelled"}';
 const lost = '{"status":"interrupted","reason":"host_lost"}';
 /** Their calls are from before level 18, and lack the mark for the warning. */
 const old = oldThreads("cut-off-calls");
+const ofLevel18 = oldThreads("cut-off-calls-18");
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -64,9 +65,9 @@ class Thread {
    * Becomes a thread that the hosts of an old release have written.
    * @param {string} name
    */
-  async restore(name) {
-    this.id = /** @type {typeof this.id} */ (old[name].threadId);
-    this.runId = await restoreThread(cluster, old[name]);
+  async restore(name, threads = old) {
+    this.id = /** @type {typeof this.id} */ (threads[name].threadId);
+    this.runId = await restoreThread(cluster, threads[name]);
   }
 
   /**
@@ -165,6 +166,18 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const resume = [{ interruptId: approval.resume[0].interruptId, status: "cancelled" }];
       await thread.turn({ ...agent, plan: [] }, present, { ...question(), resume });
       assert.deepEqual(thread.seen, [withWarning(cancelled)]);
+    });
+
+    it("executes an approval that a host of level 18 has requested after another tool", async () => {
+      const thread = new Thread(framework);
+      const stored = `${name}: an approval request after a tool`;
+      await thread.restore(stored, ofLevel18);
+      const effects = [...ofLevel18[stored].seen.effects];
+      const effect = () => effects[effects.push(unique("done")) - 1];
+      /** @type {Agent} */
+      const agent = { plan: [["book"], ["pay"]], approve: ["pay"], tools: { book: effect, pay: effect } };
+      assert.equal(await thread.turn(agent, present, await thread.approval()), "completed");
+      assert.deepEqual([effects.length, thread.seen], [2, effects]);
     });
 
     it("lets the last release continue a chat with a stopped tool", async () => {

@@ -279,6 +279,14 @@ for (const [host, agent, names] of /** @type {const} */ ([
       await chat.play("a result in the next reply", "search");
     });
 
+    it("a chat of level 18 keeps a result that has come in the next reply", async () => {
+      const old = oldThreads("provider-tools-18")[`${host}: a result in the next reply`];
+      await restoreThread(cluster, old);
+      const chat = Object.assign(new ChatWithClaude(agent), { id: old.threadId });
+      chat.claude.results = old.seen.results;
+      await chat.play("a result in the next reply", "search");
+    });
+
     for (let seed = 1; seed <= Number(process.env.PROVIDER_SEEDS ?? 2); seed++) {
       it(`random chat ${seed}`, async () => {
         const next = random(seed);

@@ -235,11 +235,11 @@ it("this host and that of the last release continue each other's runs", async (t
   );
 });
 
-it("a run from before level 16 gets the result that only its requests have had", async () => {
-  const old = oldThreads("plain-tools")["a result that only a request has"];
+/** Continues a stored run, whose host has sent two requests. */
+async function continueOld(old, options) {
   // The names of the old steps depend on the address and the tool.
   const sender = new Requests("openai", (run) => {
-    const send = fetchFor(run, { fetch: assert.fail });
+    const send = fetchFor(run, { ...options, fetch: assert.fail });
     return (_, init) => send("http://provider.invalid/chat/completions", init);
   });
   sender.tool = "deliver";
@@ -247,8 +247,21 @@ it("a run from before level 16 gets the result that only its requests have had",
     await sender.send(run, { prompt: ["user Go"] });
     await sender.send(run, { prompt: answered });
   };
-  const run = await play(agent, { runId: await restoreThread({ urls: [cluster.url] }, old) });
+  return play(agent, { runId: await restoreThread({ urls: [cluster.url] }, old) });
+}
+
+it("a run from before level 16 gets the result that only its requests have had", async () => {
+  const run = await continueOld(oldThreads("plain-tools")["a result that only a request has"]);
   assert.deepEqual([run.status, resultsOf(run)], ["completed", ["a"]]);
+});
+
+it("a run of level 18 keeps the result that its request has stored", async () => {
+  const old = oldThreads("plain-tools-18")["a result that a request has stored"];
+  const run = await continueOld(old, { mayRepeat: ["deliver"] });
+  assert.deepEqual(
+    [run.status, run.messages.map(({ content }) => content)],
+    ["completed", ["Reply 1", "a", "Reply 1"]],
+  );
 });
 
 it("the requests inside a tool give no results, and a tool that still works keeps its call", async () => {

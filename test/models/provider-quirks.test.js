@@ -1,4 +1,4 @@
-// The quirks of real providers, in both languages, also with the hosts of the last release and the runs of an old one.
+// The quirks of real providers, in both languages, also with the hosts of the last release and the runs of old ones.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
@@ -7,10 +7,11 @@ import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
 import { cluster, recordsOf } from "./stage.js";
 import { differences, framesIn } from "./traffic/content.js";
 import { chunk, habits, streamed } from "./traffic/habits.js";
-import { play, startPlayers } from "./traffic/players.js";
+import { linesOfRun, play, startPlayers } from "./traffic/players.js";
 
 const released = startPlayers({ isReleased: true });
 const old = oldThreads("provider-quirks");
+const ofLevel18 = oldThreads("provider-quirks-18");
 
 for (const [language, player] of Object.entries(startPlayers())) {
   describe(language, () => {
@@ -57,6 +58,15 @@ for (const [language, player] of Object.entries(startPlayers())) {
             requests,
             exchanges.filter(({ request }) => !request).map(({ path }) => path),
           );
+        });
+
+      const threadOfLevel18 = ofLevel18[`${language}: ${name}`];
+      if (threadOfLevel18)
+        it(`${name}, in a run of level 18`, async () => {
+          const runId = await restoreThread({ urls: [cluster.url] }, threadOfLevel18);
+          const second = await player({ task: "finish", exchanges, runId });
+          const { replies } = threadOfLevel18.seen;
+          assert.deepEqual([second, await linesOfRun(runId)], [{ replies, requests: [] }, lines]);
         });
 
       it(`${name}, in an upgrade and on the way back`, async () => {

@@ -15,6 +15,7 @@ import { codeInterpreterTool, fileSearchTool, imageGenerationTool, webSearchTool
 import { embed, generateObject, generateText, streamText } from "ai";
 import OpenAI from "openai";
 import { z } from "zod";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
 import { releasedPackage } from "../../js/tests/releases.js";
 import { adapters, aiSdkOptions, tanStackAdapters } from "./adapters.js";
 import { apiKey } from "./libraries.js";
@@ -292,6 +293,13 @@ it("the ends of a source are added up only if that loses nothing", async () => {
     { model: "m", inputTokens: 5 },
   ])
     assert.deepEqual(await usageAfter(second), [plain, second]);
+});
+
+it("both calls count in a run that a host of level 18 has taken over and ended", async () => {
+  const old = oldThreads("usage-18")["a takeover from a host of level 19"];
+  const runId = await restoreThread({ urls: [cluster.url] }, old);
+  const { status, usage } = await cluster.log.run(runId);
+  assert.deepEqual([status, usage[0].inputTokens, (await usageOf(runId)).inputTokens], ["completed", 200, 200]);
 });
 
 describe("a host of the last release", () => {

@@ -304,25 +304,28 @@ export const approvals = {
  * after the last.
  * @param {import("./play.js").Stage} stage
  * @param {Approval} scenario
- * @param {Host} first has the first run with a decision
+ * @param {import("./play.js").First} first has the first run with a decision
  * @param {Host} later
  * @param {boolean} beside whether each run follows the interrupt, as after "regenerate"
  */
 export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unnamed }, first, later, beside) =>
   play(stage, async (thread) => {
-    const asking = await askForApproval(thread, unnamed);
-    for (const turn of turns) {
-      const run = await thread.ask({
-        resume: turn.answer && [{ interruptId: "ok", ...turn.answer }],
-        parentRunId: beside ? asking.id : undefined,
+    const ask = (/** @type {Turn} */ { answer }) =>
+      thread.ask({
+        resume: answer && [{ interruptId: "ok", ...answer }],
+        parentRunId: beside ? thread.runs[0].id : undefined,
       });
+    if (typeof first === "string") {
+      await askForApproval(thread, unnamed);
+      await breakOff(await ask(turns[0]), turns[0], first);
+    } else await thread.restore(first);
+    await checkTurn(thread.runs[1], turns[0]);
+    for (const turn of turns.slice(1)) {
+      const run = await ask(turn);
       await (turn === turns.at(-1)
         ? complete(run, turn, later, first === later ? ["start", turn.killedAt, "end"] : [turn.killedAt])
-        : breakOff(run, turn, turn === turns[0] ? first : later));
-      checkAgreement(run);
-      if (turn.ran) assert.deepEqual(await attemptsOf(run), turn.ran);
-      for (const [label, text] of Object.entries(turn.got ?? {}))
-        assert.equal(run.jobs.flatMap((job) => job.all("got", label)).map(textOf)[0], text, label);
+        : breakOff(run, turn, later));
+      await checkTurn(run, turn);
     }
     const last = thread.runs[turns.length];
     for (const job of last.jobs) {
@@ -337,7 +340,18 @@ export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unn
   });
 
 /**
- * The text of a failure depends on its host, because those of the last release publish the exception.
+ * @param {Run} run
+ * @param {Turn} turn
+ */
+async function checkTurn(run, { ran, got = {} }) {
+  checkAgreement(run);
+  if (ran) assert.deepEqual(await attemptsOf(run), ran);
+  for (const [label, text] of Object.entries(got))
+    assert.equal(run.jobs.flatMap((job) => job.all("got", label)).map(textOf)[0], text, label);
+}
+
+/**
+ * The text of a failure depends on its host, because the runs of level 18 have the exception as the result.
  * @param {any[]} messages
  */
 const resultsOf = (messages) =>
@@ -364,7 +378,6 @@ async function askForApproval(thread, unnamed) {
     ],
     { "Run-Epoch": String(epoch) },
   );
-  return run;
 }
 
 /**

@@ -117,19 +117,27 @@ export const deploys = {
 };
 
 /**
+ * @param {import("./play.js").Run} run
+ * @param {Host} host
+ * @param {Program} program
+ */
+async function killAtDeploy(run, host, program) {
+  const dead = run.start(host, "dies", program).openAll("deploy", "held");
+  await run.reach(dead, "deploy");
+  await run.kill(dead);
+}
+
+/**
  * @param {import("./play.js").Stage} stage
  * @param {Deploy} scenario
- * @param {Host} first
+ * @param {import("./play.js").First} first
  * @param {Host} later
  */
 export const playDeploy = (stage, { before, between, after, ran, missing, slow }, first, later) =>
   play(stage, async (thread) => {
-    const run = await thread.ask();
-    for (const program of between ? [before, between] : [before]) {
-      const dead = run.start(program === before ? first : later, "dies", program).openAll("deploy", "held");
-      await run.reach(dead, "deploy");
-      await run.kill(dead);
-    }
+    const run = await (typeof first === "string" ? thread.ask() : thread.restore(first));
+    if (typeof first === "string") await killAtDeploy(run, first, before);
+    if (between) await killAtDeploy(run, later, between);
     if (!missing && !slow) await run.killAt(later, [...after, pause("end")], "end");
     const { error } = await run.done(run.start(later, "lives", after).openAll(), missing ? "failed" : "completed");
     assert.deepEqual(

@@ -5,13 +5,17 @@ import { once } from "node:events";
 import { Agent, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
+import { restoreThread } from "../../js/tests/old-runs.js";
 import { until } from "../../js/tests/stage.js";
+import { StoredJob } from "./processes.js";
 import { stepsOf } from "./program.js";
 
 /**
  * @import { Host } from "./hosts.js"
  * @import { Assignment, Fate, Job, Processes, Service } from "./processes.js"
  * @import { Program } from "./program.js"
+ * @import { StoredThread } from "./stored-threads.js"
+ * @typedef {Host | StoredThread} First the first host of a scenario, or the thread that such a host has left
  * @typedef {{ urls: string[], processes: Processes }} Stage
  * @typedef {{ onBusy?: string, startAt?: number, timeoutMs?: number, takeoverMs?: number, limit?: { key: string, max:
  *   number } }} Queueing
@@ -94,8 +98,8 @@ export async function play(stage, test) {
 }
 
 /** @param {Job} job */
-const storyOf = ({ process, messages }) =>
-  `  ${process?.host}: ${messages
+const storyOf = ({ host, messages }) =>
+  `  ${host}: ${messages
     .slice(0, 200)
     .map((message) =>
       Object.entries(message)
@@ -147,6 +151,22 @@ export class Thread {
     this.#calls.set(label, (this.#calls.get(label) ?? 0) + 1);
     return `${label} ${this.#calls.get(label)}`;
   };
+
+  /**
+   * Becomes a stored thread, and returns its newest run.
+   * @param {StoredThread} stored
+   */
+  async restore(stored) {
+    this.id = /** @type {typeof this.id} */ (stored.threadId);
+    await restoreThread(this.stage, stored);
+    for (const [n, { runId }] of stored.runs.entries()) {
+      const run = new Run(this, runId);
+      run.jobs = stored.seen.jobs[n].map((messages) => new StoredJob(`level 18 ${stored.seen.language}`, messages));
+      for (const { label } of run.jobs.flatMap((job) => job.all("began"))) this.nextWord(label);
+      this.runs.push(run);
+    }
+    return this.runs[this.runs.length - 1];
+  }
 
   /**
    * Gives a job to a host.

@@ -80,6 +80,11 @@ export class Job {
     this.#nextWord = nextWord;
   }
 
+  /** The name of its host. */
+  get host() {
+    return /** @type {string | undefined} */ (this.process?.host);
+  }
+
   /** It is not known if the agent was not called. */
   get epoch() {
     return this.all("called")[0]?.epoch;
@@ -118,8 +123,7 @@ export class Job {
     for (let silent = false; ;) {
       const value = is();
       if (value) return value;
-      if (silent || this.all("done").length > 0)
-        throw new Error(`${this.process?.host ?? "a host"} did not get to ${what}`);
+      if (silent || this.all("done").length > 0) throw new Error(`${this.host ?? "a host"} did not get to ${what}`);
       silent = await once(this.#changes, "message", { signal: AbortSignal.timeout(patienceMs) }).then(
         () => false,
         () => true,
@@ -191,6 +195,26 @@ export class Job {
   /** @param {number} withinMs */
   drain(withinMs) {
     this.process.send({ job: this.number, drain: { withinMs } });
+  }
+}
+
+/** What the host of an earlier release has told the test that has recorded its run. */
+export class StoredJob extends Job {
+  #host;
+
+  /**
+   * @param {string} host
+   * @param {Message[]} messages
+   */
+  constructor(host, messages) {
+    super(0, undefined, String);
+    this.#host = host;
+    this.messages = messages;
+  }
+
+  /** @override */
+  get host() {
+    return this.#host;
   }
 }
 

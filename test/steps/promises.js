@@ -77,7 +77,7 @@ export async function checkPromises(run) {
   const tools = finished
     .filter(({ step }) => step.op === "tool")
     .map((tool) => {
-      const hidesError = tool.step.fails && tool.text !== "interrupted" && !tool.host?.startsWith("old ");
+      const hidesError = tool.step.fails && tool.text !== "interrupted" && !/^(old|level 18) /.test(tool.host ?? "");
       return hidesError ? { ...tool, text: "The tool failed." } : tool;
     });
   assert.deepEqual(
@@ -192,6 +192,6 @@ function checkStep(run, { label, ...step }, records) {
     key,
     text,
     word,
-    host: run.jobs.find(({ epoch }) => epoch === end?.epoch)?.process.host,
+    host: run.jobs.find(({ epoch }) => epoch === end?.epoch)?.host,
   };
 }

@@ -205,7 +205,7 @@ async function playTry(run, { held = [], fails = [], passes = [], lostAt, killed
 /**
  * @param {import("./play.js").Stage} stage
  * @param {Chain} chain
- * @param {Host} first
+ * @param {import("./play.js").First} first
  * @param {Host} later
  */
 export const playChain = (stage, { tries, conversation }, first, later) =>
@@ -214,14 +214,12 @@ export const playChain = (stage, { tries, conversation }, first, later) =>
     let program = [];
     for (const [n, one] of tries.entries()) {
       if (one.retry?.force) await assert.rejects(thread.runs[n - 1].retry({ from: one.retry.from }), /later_step/);
-      const run = n === 0 ? await thread.ask() : await thread.runs[n - 1].retry(one.retry);
-      await playTry(
-        run,
-        one,
-        (program = one.program ?? program),
-        n === 0 ? first : later,
-        n === tries.length - 1 ? "completed" : "failed",
-      );
+      program = one.program ?? program;
+      const status = n === tries.length - 1 ? "completed" : "failed";
+      if (n > 0) await playTry(await thread.runs[n - 1].retry(one.retry), one, program, later, status);
+      else if (typeof first === "string") await playTry(await thread.ask(), one, program, first, status);
+      else await thread.restore(first);
+      const run = thread.runs[n];
       assert.deepEqual(run.jobs.flatMap(attemptsOf).sort(), one.ran.toSorted(), `the functions of run ${n}`);
       const last = run.jobs[run.jobs.length - 1];
       for (const [label, text] of Object.entries(one.got ?? {}))

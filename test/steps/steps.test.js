@@ -35,6 +35,7 @@ import { chains, claimedRetries, playChain } from "./retrying.js";
 import { rollouts } from "./rollouts.js";
 import { servings } from "./serving.js";
 import { stops } from "./stops.js";
+import { storedThreadsOf } from "./stored-threads.js";
 import { summaries } from "./summaries.js";
 import { orderOf, playTakeover, takeovers } from "./takeovers.js";
 import { calls } from "./waits/calls.js";
@@ -297,6 +298,7 @@ describe("steps", { concurrency: true }, () => {
     ...languages.flatMap(approvedCallsOf),
   ]);
   group("deploys with long waits", 72, inPairs(slowDeploys));
+  group("stored threads", 72, languages.flatMap(storedThreadsOf));
   group("hosts with old code", 6, inEachLanguage({ rollouts }));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
   group(

@@ -6,6 +6,7 @@ import { checkPromises } from "./promises.js";
 
 /**
  * @import { Host } from "./hosts.js"
+ * @import { First, Thread } from "./play.js"
  * @typedef {object} Takeover
  * @property {import("./program.js").Program} program
  * @property {string[]} [order] in which the first host passes the gates. The default is the order of the program
@@ -164,24 +165,35 @@ export const takeovers = {
 export const orderOf = ({ program, order }) => order ?? gatesOf(program);
 
 /**
+ * Returns a new run whose host was killed at a gate.
+ * @param {Thread} thread
+ * @param {Takeover} scenario
+ * @param {string} gate
+ * @param {Host} host
+ */
+async function killedAt(thread, scenario, gate, host) {
+  const order = orderOf(scenario);
+  const run = await thread.ask();
+  const dead = run.start(host, "dies", scenario.program);
+  for (const label of scenario.slow ?? []) await run.reach(dead, label);
+  for (const label of order.slice(0, order.indexOf(gate))) await dead.pass(label);
+  await run.reach(dead, gate);
+  await run.kill(dead);
+  return run;
+}
+
+/**
  * Kills the first host at a gate. If the language stays the same, one more host is killed after the program.
  * @param {import("./play.js").Stage} stage
  * @param {Takeover} scenario
  * @param {string} gate
- * @param {Host} first
+ * @param {First} first
  * @param {Host} later
  */
 export const playTakeover = (stage, scenario, gate, first, later) =>
   play(stage, async (thread) => {
-    const { program, slow = [], status } = scenario;
-    const order = orderOf(scenario);
-    const run = await thread.ask();
-    const dead = run.start(first, "dies", program);
-    for (const label of slow) await run.reach(dead, label);
-    for (const label of order.slice(0, order.indexOf(gate))) await dead.pass(label);
-    await run.reach(dead, gate);
-    await run.kill(dead);
-
+    const { program, status } = scenario;
+    const run = await (typeof first === "string" ? killedAt(thread, scenario, gate, first) : thread.restore(first));
     if (first === later) await run.killAt(later, [...program, pause("end")], "end");
     await run.done(run.start(later, "lives", program).openAll(), status);
     await checkPromises(run);

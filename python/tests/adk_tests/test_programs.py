@@ -1,4 +1,4 @@
-"""Runs the programs of docs/howto/adk.md, and the recipe that the last release had for ADK."""
+"""Runs the programs of docs/howto/adk.md, and the recipe that level 18 had for ADK."""
 
 import json
 import os
@@ -25,6 +25,7 @@ from google.genai.types import Content
 import ledger
 import runlog
 from cluster import REPOSITORY
+from old_chat import load_old_chat
 from runlog import testing
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
 from stage import Stage
@@ -150,7 +151,15 @@ async def test_the_old_recipe_works_and_its_chat_continues(stage: Stage) -> None
     await stage.take(old, run_id)
     await stage.turn(old, "use @clerk")
     assert (ledger.entries("book"), await stage.contents("tool")) == (["book"], ["booked", "Transferred to clerk"])
+    await continue_old_chat(stage, desk)
 
+
+async def test_a_chat_of_the_recipe_of_level_18_continues(own_stage: Stage) -> None:
+    await load_old_chat(own_stage, "18-recipe-adk")
+    await continue_old_chat(own_stage, Desk())
+
+
+async def continue_old_chat(stage: Stage, desk: Desk) -> None:
     await stage.turn(desk, "use add")
     await stage.turn(desk, "use cart")
     results = [one["result"] for one in desk.provider.results()]

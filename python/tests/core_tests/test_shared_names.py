@@ -12,6 +12,7 @@ import pytest
 import ledger
 import runlog
 from last_release import LastRelease
+from old_chat import load_old_chat
 from runlog._records import _replay_order
 from stage import Stage, until
 
@@ -333,3 +334,8 @@ async def test_a_host_of_the_last_release(stage: Stage, last_release: LastReleas
         await stage.kill_at(in_order, run_id, "done")
         assert await last_release.take(in_order, run_id) == "completed"
     assert effects() == [*ITEMS]
+
+
+async def test_a_run_of_level_18(own_stage: Stage) -> None:
+    await own_stage.take(in_order, await load_old_chat(own_stage, "18-shared-name"))
+    assert effects() == []

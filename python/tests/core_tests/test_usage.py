@@ -9,6 +9,7 @@ import pytest
 import ledger
 import runlog
 from last_release import LastRelease
+from old_chat import load_old_chat
 from proxy import proxy
 from stage import Stage, until
 
@@ -57,6 +58,12 @@ async def test_a_host_of_the_last_release_continues_after_usage_records(
     assert await last_release.take(counts_twice, run_id) == "completed"
     assert stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["inputTokens"] == 20
     assert (await stage.events(run_id, "RUN_FINISHED"))[0]["usage"][0]["inputTokens"] == 20
+
+
+async def test_both_calls_count_in_a_run_that_a_host_of_level_18_has_taken_over(own_stage: Stage) -> None:
+    run_id = await load_old_chat(own_stage, "18-usage-after-a-takeover")
+    assert own_stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["inputTokens"] == 20
+    assert (await own_stage.events(run_id, "RUN_FINISHED"))[0]["usage"][0]["inputTokens"] == 20
 
 
 async def test_the_usage_so_far_has_unstored_calls_and_says_what_it_lacks(

@@ -21,6 +21,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY, Cluster
 from guide_to_models import SHOP, replaced
+from old_chat import load_old_chat
 from runlog.models import tool_key
 from stage import Stage, resume_input, until
 
@@ -350,6 +351,15 @@ async def test_the_recipe_of_the_last_release_runs_and_its_chat_continues(chat: 
     await chat.turn("soil")
     await chat.turn("seeds")
     assert [chat.last_prompt().count(text) for text in ("My first words", *ledger.entries())] == [1] * 4
+
+
+@every_recipe
+async def test_a_chat_of_the_recipe_of_level_18_continues(chat: Chat, name: str) -> None:
+    await load_old_chat(chat.stage, f"18-recipe-{name}")
+    [receipt] = re.findall(r"receipt (\w+)", str(await chat.stage.contents("tool")))
+    await chat.turn("soil")
+    await chat.turn("seeds")
+    assert [chat.last_prompt().count(text) for text in ("My first words", receipt, *ledger.entries())] == [1] * 4
 
 
 @pytest.mark.parametrize("name", ["strands"])

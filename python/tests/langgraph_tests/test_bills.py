@@ -19,6 +19,7 @@ import ledger
 import runlog
 from billing_provider import BillingProvider
 from cluster import Cluster
+from old_chat import load_old_chat
 from random_bills import Chat, check_bills
 from runlog.langgraph import invoke
 from runlog.models import transport_for
@@ -259,3 +260,9 @@ async def test_finished_calls_outlast_their_host(stage: Stage, request: pytest.F
         assert await request.getfixturevalue("last_release").take(reads_pages, run_id) == "completed"
     assert stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["inputTokens"] == 4 * 7
     assert [one["inputTokens"] for one in (await stage.events(run_id))[-1]["usage"]] == [4 * 7]
+
+
+async def test_all_calls_count_in_a_run_that_a_host_of_level_18_has_taken_over(own_stage: Stage) -> None:
+    run_id = await load_old_chat(own_stage, "18-model-calls-after-a-takeover")
+    assert own_stage.cluster.get(f"/v1/runs/{run_id}/usage")["own"]["inputTokens"] == 4 * 7
+    assert [one["inputTokens"] for one in (await own_stage.events(run_id))[-1]["usage"]] == [4 * 7]

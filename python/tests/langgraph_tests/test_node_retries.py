@@ -12,6 +12,7 @@ from langgraph.types import RetryPolicy, interrupt
 import ledger
 import runlog
 from last_release import LastRelease
+from old_chat import load_old_chat
 from stage import Stage, resume_input, until
 
 
@@ -199,3 +200,8 @@ async def test_a_run_of_the_last_release_continues_in_its_second_attempt(stage: 
     effects = count("charge"), count("ship")
     await stage.take(packing_agent, run_id)
     assert (count("charge"), count("ship")) == effects
+
+
+async def test_a_run_of_level_18_continues_in_its_second_attempt(own_stage: Stage) -> None:
+    await own_stage.take(packing_agent, await load_old_chat(own_stage, "18-second-attempt-of-a-node"))
+    assert ledger.entries() == ["packing"]

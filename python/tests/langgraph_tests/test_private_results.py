@@ -25,6 +25,7 @@ from pydantic import BaseModel, field_validator
 import ledger
 import runlog
 from last_release import LastRelease
+from old_chat import load_old_chat
 from readers import SECRET, TOOL_FAILED, WITHHELD, places_with_secret, results
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage, resume_input
@@ -241,6 +242,13 @@ async def test_the_last_release_diverges_only_while_a_result_is_held(
     before = ledger.entries()
     assert await last_release.take(with_hook_of_env, run_id) == "failed"
     assert ledger.entries() == [*before, "error steps_diverged"]
+
+
+@pytest.mark.parametrize("hook", ["wrap_tool_call", "before_model"])
+async def test_a_result_stays_withheld_after_a_turn_of_level_18(own_stage: Stage, hook: str) -> None:
+    await load_old_chat(own_stage, f"18-turn-after-a-withheld-result-{hook.replace('_', '-')}")
+    await own_stage.turn(runs(HOOKS[hook]()), "!customer")
+    assert (await results(own_stage), last_prompt()) == ([WITHHELD, MASKED], f"prompt {[WITHHELD, MASKED]}")
 
 
 def asking(name: str, middleware: list[Any]) -> Any:

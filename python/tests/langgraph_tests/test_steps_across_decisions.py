@@ -15,6 +15,7 @@ from langgraph.types import interrupt
 import ledger
 import runlog
 from last_release import LastRelease
+from old_chat import load_old_chat
 from stage import DAY, Stage, resume_input, until
 
 YES = {"approved": True}
@@ -89,6 +90,16 @@ async def test_a_pause_of_the_last_release(stage: Stage, last_release: LastRelea
     for status in ("waiting", "waiting", "completed"):
         await stage.turn(in_place, await stage.as_shown(resume_input(*await stage.interrupts(), YES)), status)
     assert effects() == "plain first second"
+
+
+@pytest.mark.parametrize("place", ["node", "tool"])
+async def test_a_pause_of_level_18(own_stage: Stage, place: str) -> None:
+    await load_old_chat(own_stage, f"18-pause-in-a-{place}")
+    for status in ("waiting", "waiting", "completed"):
+        await own_stage.turn(
+            in_place, await own_stage.as_shown(resume_input(*await own_stage.interrupts(), YES)), status
+        )
+    assert effects() == "second"
 
 
 def graph_with(place: str, work: Any) -> Any:

@@ -51,8 +51,9 @@ async def counts_to_six(run: runlog.Run) -> None:
     await invoke(run, sequence(*map(node, range(1, 7))))
 
 
-async def test_a_graph_goes_on_at_the_node_in_which_its_old_host_has_died(own_stage: Stage) -> None:
-    await own_stage.take(counts_to_six, await load_old_chat(own_stage, "15-four-nodes"))
+@pytest.mark.parametrize("level", [15, 18])
+async def test_a_graph_goes_on_at_the_node_in_which_its_old_host_has_died(own_stage: Stage, level: int) -> None:
+    await own_stage.take(counts_to_six, await load_old_chat(own_stage, f"{level}-four-nodes"))
     assert await own_stage.contents("assistant") == [f"{number} messages" for number in range(1, 7)]
     assert ledger.entries("node") == ["node 5", "node 6"]
 

@@ -57,17 +57,16 @@ export async function play(exchanges, player, successor = player, thread) {
   const threadId = thread ?? runId;
   const first = await player({ task: "begin", exchanges, runId, threadId, input: question() });
   const second = await successor({ task: "finish", exchanges, runId });
-  const [{ messages }, { usage = [] }] = await Promise.all([read(`${runId}/transcript`), read(runId)]);
+  const [lines, { usage = [] }] = await Promise.all([linesOfRun(runId), read(runId)]);
   const history = async (api, model) =>
     (await player({ task: "history", api, model, threadId, input: question() })).history;
-  return {
-    runId,
-    first,
-    second,
-    usage,
-    history,
-    lines: messages.filter(({ role }) => role !== "user").flatMap(linesOf),
-  };
+  return { runId, first, second, usage, history, lines };
+}
+
+/** Returns the transcript of a run without the user's messages. */
+export async function linesOfRun(runId) {
+  const { messages } = await read(`${runId}/transcript`);
+  return messages.filter(({ role }) => role !== "user").flatMap(linesOf);
 }
 
 /** Returns a message without its ids. */
