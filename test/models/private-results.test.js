@@ -1,7 +1,7 @@
 // A tool throws a secret, or returns one that a hook masks. Whatever happens to the run, no reader gets it. In later
 // turns, the model gets the exception, and nothing that a hook has masked.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -15,6 +15,7 @@ import { ChatOpenAI } from "@langchain/openai";
 import { ToolLoopAgent, streamText } from "ai";
 import { ToolMessage, createAgent, createMiddleware, tool } from "langchain";
 import { z } from "zod";
+import { oldThreads, restoreThread } from "../../js/tests/old-runs.js";
 import { releasedPackage } from "../../js/tests/releases.js";
 import { refusal, until } from "../../js/tests/stage.js";
 import { adapters, aiSdkOptions } from "./adapters.js";
@@ -318,62 +319,97 @@ describe("if no request has the result of a bound tool, readers get its own", { 
   }
 });
 
-describe("a host of the last release", { concurrency: 4 }, () => {
+describe("a held result and another release", { concurrency: 4 }, () => {
   const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
+  const present = { runlog, fetchFor, historyFor, bindToRun, durableTool };
   let released;
   before(async () => {
     const load = releasedPackage(dir);
-    // That host would wait ten seconds for a recorded call.
-    const timer = join(dir, "js/src/records/missing-call-timer.js");
-    writeFileSync(timer, readFileSync(timer, "utf8").replace("graceMs = 10_000", "graceMs = 1000"));
     released = { ...(await load("index")), ...(await load("models")) };
   });
   after(() => rmSync(dir, { recursive: true }));
 
-  /** Returns an agent whose model calls the tool twice. It calls `reach` after each tool and each request. */
-  const agentOf =
-    ({ fetchFor, bindToRun, durableTool }, url, charge, reach) =>
-    async (run) => {
-      const openai = await clients.openai({ url, fetch: fetchFor(run) });
-      const messages = [{ role: "user", content: "Pay." }];
+  /** Its model calls the tool twice. The first call returns the secret, which the loop masks, and the second throws it. */
+  class ChatOfTwoCalls extends Chat {
+    constructor() {
+      super();
+      const calls = [1, 2].map((euros) => ({ calls: [{ name: "charge", args: { euros } }] }));
+      this.model = mock.script({ turns: [...calls, { text: "Reply {n}" }] });
+    }
+
+    #charge = ({ euros }) => (this.charges++, (euros === 1 ? returning : throwing)(this.secret));
+
+    /** Calls `reach` after each tool and each request. */
+    async #loop({ fetchFor, historyFor, bindToRun, durableTool }, run, reach) {
+      // The provider has a fixed address, because the names of stored steps depend on that.
+      const toMock = (_, init) => fetch(`${this.model.url}/chat/completions`, init);
+      const openai = await clients.openai({ url: "http://provider.invalid", fetch: fetchFor(run, { fetch: toMock }) });
+      const charge = bindToRun(durableTool("charge", this.#charge), run);
+      const { messages } = await historyFor(run, "openai");
       for (let round = 1; ; round++) {
         const [{ message }] = (await openai.chat.completions.create({ model: "m", messages })).choices;
         await reach(`request ${round}`);
         if (!message.tool_calls) return;
-        const content = await bindToRun(durableTool("charge", charge), run)({ euros: round }).catch(() => "No.");
+        const content = await charge({ euros: round }).then(masked, () => "No.");
         await reach(`tool ${round}`);
         messages.push(message, { role: "tool", tool_call_id: message.tool_calls[0].id, content });
       }
-    };
+    }
 
-  /** The present host leaves at `point`. This returns what the old host has made of the run. */
-  async function takeOver(point, charge) {
-    const calls = [1, 2].map((euros) => ({ calls: [{ name: "charge", args: { euros } }] }));
-    const { url, requests } = mock.script({ turns: [...calls, { text: "Reply {n}" }] });
-    const present = { fetchFor, bindToRun, durableTool };
-    const { runId } = await play((run, stop) => agentOf(present, url, charge, (at) => at === point && stop())(run));
-    const oldLog = released.runlog(cluster.url);
-    const oldAgent = agentOf(released, url, charge, () => {});
-    const { status, error } = await (await oldLog.record(oldAgent, { runId, waitMs: 30_000 })).done;
-    await oldLog.close();
-    const { messages } = await log.transcript(runId);
-    const results = messages.filter(({ role }) => role === "tool").map(({ content }) => content);
-    return { ending: error?.code ?? status, requests: requests.length, results };
+    /** Lets a host work on the newest run, until it ends or has reached a point. */
+    async work(version, point) {
+      const [host, leaving] = [version.runlog(cluster.url), new AbortController()];
+      const reach = (at) => at === point && (leaving.abort(), new Promise(() => {}));
+      const options = { runId: this.runIds.at(-1), signal: leaving.signal, waitMs: 30_000 };
+      const { status, error } = await (await host.record((run) => this.#loop(version, run, reach), options)).done;
+      await host.close();
+      assert.equal(status, point ? "released" : "completed", error?.stack);
+    }
+
+    async ask() {
+      this.runIds.push((await log.ask(this.asking("Pay.").input, { threadId: this.threadId })).runId);
+    }
+
+    /** Becomes a thread of level 19, whose hosts have written guards. */
+    async restore(name) {
+      const old = oldThreads("private-results-19")[name];
+      const runIds = [await restoreThread({ urls: [cluster.url] }, old)];
+      return Object.assign(this, { threadId: old.threadId, secret: old.seen.secret, runIds });
+    }
   }
 
-  for (const [round, charge] of [
-    [1, () => "paid"],
-    [2, () => Promise.reject(new Error("declined"))],
-  ]) {
-    it(`diverges before its first request while the result of tool ${round} is held`, async () => {
-      const { ending, requests } = await takeOver(`tool ${round}`, charge);
-      assert.deepEqual([ending, requests], ["steps_diverged", round]);
+  const both = ["card ****", failed];
+  /** Where the first host leaves: the results that readers have then, and what the later hosts must still do. */
+  const points = {
+    "tool 1": { shown: [], requests: 2, charges: 1 },
+    "request 2": { shown: ["card ****"], requests: 1, charges: 1 },
+    "tool 2": { shown: ["card ****"], requests: 1, charges: 0 },
+  };
+  for (const [point, { shown, requests, charges }] of Object.entries(points)) {
+    it(`the last release continues a run after ${point}`, async () => {
+      const chat = new ChatOfTwoCalls();
+      await chat.ask();
+      await chat.work(present, point);
+      await chat.work(released, point);
+      assert.deepEqual(await chat.results(), shown);
+      await chat.work(released);
+      assert.deepEqual([await chat.results(), chat.model.requests.length, chat.charges], [both, 3, 2]);
+    });
+
+    it(`this release continues a run with guards after ${point}`, async () => {
+      const chat = await new ChatOfTwoCalls().restore(`released after ${point}`);
+      await chat.work(present, point);
+      assert.deepEqual(await chat.results(), shown);
+      await chat.work(present);
+      assert.deepEqual([await chat.results(), chat.model.requests.length, chat.charges], [both, requests, charges]);
     });
   }
 
-  it("continues the run when a request has published the result", async () => {
-    const outcome = await takeOver("request 2", ({ euros }) => `paid ${euros}`);
-    assert.deepEqual(outcome, { ending: "completed", requests: 3, results: ["paid 1", "paid 2"] });
+  it("this release continues a chat whose completed run has guards", async () => {
+    const chat = await new ChatOfTwoCalls().restore("completed");
+    await chat.ask();
+    await chat.work(present);
+    assert.deepEqual([await chat.results(), chat.model.requests.length, chat.charges], [[...both, ...both], 3, 2]);
   });
 });
 

@@ -7,6 +7,8 @@ import pytest
 
 import ledger
 import runlog
+from last_release import LastRelease
+from old_chat import load_old_chat
 from readers import SECRET, WITHHELD, results
 from stage import Stage, resume_input
 
@@ -41,6 +43,22 @@ async def test_a_held_result_is_what_the_program_publishes(stage: Stage) -> None
     with ledger.holding(["hook"]):
         await stage.release_at(holds, run_id := await stage.ask(), "hook")
     assert ((await stage.take(holds, run_id)).result, await results(stage)) == (SECRET, ["masked"])
+
+
+async def test_the_last_release_continues_at_a_held_result(stage: Stage, last_release: LastRelease) -> None:
+    with ledger.holding(["hook"]):
+        await stage.release_at(holds, run_id := await stage.ask(), "hook")
+    await last_release.kill_at(holds, run_id, "hook")
+    assert await results(stage) == []
+    assert (await last_release.take(holds, run_id), await results(stage)) == ("completed", ["masked"])
+
+
+async def test_a_held_result_with_a_guard(own_stage: Stage) -> None:
+    run_id = await load_old_chat(own_stage, "19-held-by-a-step")
+    with ledger.holding(["hook"]):
+        await own_stage.release_at(holds, run_id, "hook")
+    assert await results(own_stage) == []
+    assert ((await own_stage.take(holds, run_id)).result, await results(own_stage)) == (SECRET, ["masked"])
 
 
 async def test_a_held_result_is_withheld_after_a_stop(stage: Stage) -> None:

@@ -217,15 +217,14 @@ async def test_a_result_beside_an_interrupt(stage: Stage, hook: str) -> None:
 
 
 async def with_hook_of_env(run: runlog.Run) -> None:
-    try:
-        await invoke(run, HOOKS[os.environ["HOOK"]]())
-    except runlog.RunlogError as error:
-        ledger.note(f"error {error.code}")
-        raise
+    await invoke(run, HOOKS[os.environ["HOOK"]]())
 
 
-@pytest.mark.parametrize("hook", ["wrap_tool_call", "before_model"])
-async def test_the_last_release_diverges_only_while_a_result_is_held(
+two_hooks = pytest.mark.parametrize("hook", ["wrap_tool_call", "before_model"])
+
+
+@two_hooks
+async def test_the_last_release_continues_before_and_after_a_result_is_published(
     stage: Stage, last_release: LastRelease, hook: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOOK", hook)
@@ -235,16 +234,35 @@ async def test_the_last_release_diverges_only_while_a_result_is_held(
     with ledger.holding(["model 2"]):
         await stage.release_at(with_hook_of_env, run_id := await stage.ask("!customer"), "model 2")
     assert await last_release.take(with_hook_of_env, run_id) == "completed"
-    assert await stage.contents("tool") == [WITHHELD, MASKED]
+    assert await results(stage) == [WITHHELD, MASKED]
 
     with ledger.holding(["hook"]):
         await stage.release_at(with_hook_of_env, run_id := await stage.ask("!customer"), "hook")
-    before = ledger.entries()
-    assert await last_release.take(with_hook_of_env, run_id) == "failed"
-    assert ledger.entries() == [*before, "error steps_diverged"]
+    await last_release.kill_at(with_hook_of_env, run_id, "hook")
+    assert await results(stage) == [WITHHELD, MASKED]
+    assert await last_release.take(with_hook_of_env, run_id) == "completed"
+    wanted = [WITHHELD, MASKED, MASKED]
+    assert (await results(stage), last_prompt(), len(ledger.entries("customer"))) == (wanted, f"prompt {wanted}", 3)
 
 
-@pytest.mark.parametrize("hook", ["wrap_tool_call", "before_model"])
+@two_hooks
+async def test_a_held_result_with_a_guard(own_stage: Stage, hook: str) -> None:
+    agent, run_id = runs(HOOKS[hook]()), await load_old_chat(own_stage, f"19-held-{hook.replace('_', '-')}")
+    with ledger.holding(["hook"]):
+        await own_stage.release_at(agent, run_id, "hook")
+    assert await results(own_stage) == []
+    await own_stage.take(agent, run_id)
+    assert (await results(own_stage), last_prompt(), ledger.entries("customer")) == ([MASKED], f"prompt {[MASKED]}", [])
+
+
+@two_hooks
+async def test_the_turn_after_a_run_with_a_guard(own_stage: Stage, hook: str) -> None:
+    await load_old_chat(own_stage, f"19-published-{hook.replace('_', '-')}")
+    await own_stage.turn(runs(HOOKS[hook]()), "!customer")
+    assert (await results(own_stage), last_prompt()) == ([MASKED] * 2, f"prompt {[MASKED] * 2}")
+
+
+@two_hooks
 async def test_a_result_stays_withheld_after_a_turn_of_level_18(own_stage: Stage, hook: str) -> None:
     await load_old_chat(own_stage, f"18-turn-after-a-withheld-result-{hook.replace('_', '-')}")
     await own_stage.turn(runs(HOOKS[hook]()), "!customer")

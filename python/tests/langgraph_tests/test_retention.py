@@ -11,6 +11,8 @@ from test_storage import ECHO, branch
 
 import ledger
 import runlog
+from last_release import LastRelease
+from old_chat import load_old_chat
 from stage import Stage, resume_input, until
 
 pytestmark = pytest.mark.short
@@ -102,3 +104,57 @@ async def test_a_chat_of_resumed_runs_outlasts_its_first_runs(stage: Stage) -> N
     await answer(stage, agent, "f")
     assert (await stage.contents("assistant"))[-1] == "a+b+c+d+e+f"
     assert ledger.entries("notify") == [f"notify {count}" for count in range(2, 14, 2)]
+
+
+async def pays_for_each_message(run: runlog.Run) -> None:
+    """It fails after a payment, until the ledger has as many entries `mended` as `broken`."""
+
+    def listen(_: MessagesState) -> dict[str, Any]:
+        return {"messages": [HumanMessage(interrupt("Next?"))]}
+
+    def pay(state: MessagesState) -> None:
+        ledger.note(f"pay {state['messages'][-1].text}")
+
+    def reply(_: MessagesState) -> dict[str, Any]:
+        if len(ledger.entries("broken")) > len(ledger.entries("mended")):
+            raise ValueError("the model is down")
+        return {"messages": [AIMessage("Paid")]}
+
+    graph = StateGraph(MessagesState).add_sequence([listen, pay, reply]).add_edge(START, "listen")
+    await graphs.runs(graph.add_edge("reply", "listen").compile())(run)
+
+
+async def fail_after_a_closing_state(stage: Stage) -> str:
+    first = (await stage.turn(pays_for_each_message, "a", "waiting")).run_id
+    await answer(stage, pays_for_each_message, "b")
+    expire(stage, first)
+    assert stores(stage, await answer(stage, pays_for_each_message, "c"), "closingState")
+    ledger.note("broken")
+    failed = await answer(stage, pays_for_each_message, "d", "failed")
+    ledger.note("mended")
+    return failed
+
+
+async def ask_beside(stage: Stage, failed: str) -> str:
+    """Sends the decision of a failed run again, in another branch."""
+    decision = resume_input((await stage.interrupts())[-1], "d")
+    return await stage.ask(decision, parent_run_id=(await stage.log.run(failed))["parentRunId"])
+
+
+@pytest.mark.parametrize("host", ["this release", "the last release"])
+async def test_a_sibling_continues_a_failed_resume_after_a_closing_state(
+    stage: Stage, last_release: LastRelease, host: str
+) -> None:
+    run_id = await ask_beside(stage, await fail_after_a_closing_state(stage))
+    if host == "this release":
+        await stage.take(pays_for_each_message, run_id, "waiting")
+    else:
+        assert await last_release.take(pays_for_each_message, run_id) == "waiting"
+    assert ledger.entries("pay") == ["pay b", "pay c", "pay d"]
+
+
+async def test_a_sibling_continues_a_failed_resume_that_has_from_closing(own_stage: Stage) -> None:
+    failed = await load_old_chat(own_stage, "19-failure-after-a-closing-state")
+    assert stores(own_stage, failed, "fromClosing")
+    await own_stage.take(pays_for_each_message, await ask_beside(own_stage, failed), "waiting")
+    assert ledger.entries("pay") == []

@@ -1,17 +1,17 @@
 """Readers get neither the exception of a tool, nor what the library masks before its next request."""
 
 import json
-import os
 from typing import Any
 
+import httpx
 import pytest
 from libraries import FORMATS, Model, Providers, call
 
 import ledger
 import runlog
 from last_release import LastRelease
+from old_chat import load_old_chat
 from readers import SECRET, TOOL_FAILED, results
-from runlog._records import _replay_order
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
 from stage import Stage, resume_input
 
@@ -76,25 +76,65 @@ async def test_readers_get_a_result_as_the_next_request_has_it(
     assert MASKED in str((await stage.turn(lambda run: history_for(run, format))).result)
 
 
-async def with_model_of_env(run: runlog.Run) -> None:
-    if run.epoch > 1:  # this is the process of the last release
-        _replay_order.GRACE = 0.1
-    model = Model(os.environ["MODEL_URL"], lambda _: transport_for(run))
-    reply = await model.openai.chat.completions.create(model="m", messages=[{"role": "user", "content": "Hi"}])
-    assert reply.choices[0].message.tool_calls
-    await bind_to_run(customer, run)()
-    await ledger.reach("hook")
+def respond(request: httpx.Request) -> httpx.Response:
+    """Calls the tool after a user message. It rejects a result while the ledger has the entry `break`."""
+    messages = json.loads(request.content)["messages"]
+    ledger.note(f"request {[one['content'] for one in messages if one['role'] == 'tool']}")
+    if messages[-1]["role"] != "tool":
+        made = {"id": f"call-{len(messages)}", "type": "function", "function": {"name": "customer", "arguments": "{}"}}
+        choice = {"message": {"role": "assistant", "tool_calls": [made]}, "finish_reason": "tool_calls"}
+    elif ledger.entries("break"):
+        return httpx.Response(400, json={"error": {"message": "no"}})
+    else:
+        choice = {"message": {"role": "assistant", "content": "Done"}, "finish_reason": "stop"}
+    return httpx.Response(200, json={"model": "m", "choices": [{"index": 0, **choice}]})
 
 
-async def test_the_last_release_diverges_at_a_held_result(
-    stage: Stage, providers: Providers, last_release: LastRelease, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("MODEL_URL", calling(providers, "customer").url)
+async def masking_agent(run: runlog.Run) -> None:
+    """Its provider has a fixed address, because the names of stored steps depend on that."""
+    messages = (await history_for(run, "openai"))["messages"]
+    async with httpx.AsyncClient(transport=transport_for(run, httpx.MockTransport(respond)), trust_env=False) as http:
+        while True:
+            body = {"model": "m", "messages": messages}
+            response = await http.post("http://provider.invalid/chat/completions", json=body)
+            message = response.raise_for_status().json()["choices"][0]["message"]
+            if not message.get("tool_calls"):
+                return
+            result = await bind_to_run(customer, run)()
+            await ledger.reach("hook")
+            call_id = message["tool_calls"][0]["id"]
+            messages += [message, {"role": "tool", "tool_call_id": call_id, "content": result.replace(SECRET, "***")}]
+
+
+async def test_the_last_release_continues_at_a_held_result(stage: Stage, last_release: LastRelease) -> None:
     with ledger.holding(["hook"]):
-        await stage.release_at(with_model_of_env, run_id := await stage.ask(), "hook")
-    await last_release.take(with_model_of_env, run_id)
-    assert (await stage.log.run(run_id))["error"]["code"] == "steps_diverged"
-    assert ledger.entries() == ["customer", "hook"]
+        await stage.release_at(masking_agent, run_id := await stage.ask(), "hook")
+    await last_release.kill_at(masking_agent, run_id, "hook")
+    assert await results(stage) == []
+    assert await last_release.take(masking_agent, run_id) == "completed"
+    assert (await results(stage), ledger.entries("customer")) == ([MASKED], ["customer"])
+    assert ledger.entries("request") == ["request []", f"request {[MASKED]}"]
+
+
+async def test_a_held_result_with_a_guard(own_stage: Stage) -> None:
+    run_id = await load_old_chat(own_stage, "19-durable-tool-held")
+    with ledger.holding(["hook"]):
+        await own_stage.release_at(masking_agent, run_id, "hook")
+    assert await results(own_stage) == []
+    await own_stage.take(masking_agent, run_id)
+    assert (await results(own_stage), ledger.entries()) == ([MASKED], ["hook", "hook", f"request {[MASKED]}"])
+
+
+async def test_the_retry_of_a_run_with_a_guard(own_stage: Stage) -> None:
+    failed = await load_old_chat(own_stage, "19-durable-tool-failed")
+    await own_stage.take(masking_agent, await own_stage.log.retry(failed))
+    assert (await results(own_stage), ledger.entries()) == ([MASKED], ["hook", f"request {[MASKED]}"])
+
+
+async def test_the_turn_after_a_run_with_a_guard(own_stage: Stage) -> None:
+    await load_old_chat(own_stage, "19-durable-tool-completed")
+    await own_stage.turn(masking_agent)
+    assert (await results(own_stage), ledger.entries("request")[-1]) == ([MASKED] * 2, f"request {[MASKED] * 2}")
 
 
 async def test_a_retry_keeps_the_masked_result(stage: Stage, providers: Providers) -> None:
