@@ -93,8 +93,7 @@ function runHeld({ execution, scope }, callId, work, options) {
     return record;
   };
   const outcome = scope.tool(callId, ({ step }) => work(step), { ...stepOptionsOf("tool", options), hold });
-  execution.awaitingRequests.runningTools++;
-  return outcome.catch(asToolResult).finally(() => execution.awaitingRequests.runningTools--);
+  return outcome.catch(asToolResult);
 }
 
 /**

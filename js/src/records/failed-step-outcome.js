@@ -11,7 +11,6 @@ import { isRefusedEvent } from "../lease/held-run-errors.js";
 import { stackOf, textOf } from "../steps/errors.js";
 import { shownTextOf } from "./failed-tool-results.js";
 import { stepFailureOf } from "./failures.js";
-import { guardRecord } from "./held-result-guard.js";
 import { eventsEndingCall } from "./step-outcome.js";
 /** @import { AppendQueue, Attempt, Finished } from "../types.js" */
 /** @import { Subject } from "./step-outcome.js" */
@@ -31,10 +30,7 @@ export async function storeError(appendQueue, { name, call, notes, context }, at
   const failure = { step: name, ...stepFailureOf(error), ...(code && { code }), error: text };
   const record = { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost };
   if (!call) return storeFailure(appendQueue, record, undefined, attempt);
-  if (call.hold) {
-    const guard = [serializeEvent(guardRecord())];
-    return call.hold(await storeFailure(appendQueue, { ...record, held: call.id }, guard, attempt));
-  }
+  if (call.hold) return call.hold(await storeFailure(appendQueue, { ...record, held: call.id }, undefined, attempt));
   const shownText = code || isRefusedEvent(error) ? text : shownTextOf(error);
   const result = eventsEndingCall(call, resultEvent(call.id, shownText, { failed: true }));
   return storeFailure(appendQueue, record, result, attempt);
@@ -90,7 +86,7 @@ export async function storeCutOff(appendQueue, attempt) {
  * Appends the record of a failure. If the log rejects the append of a tool, it tries again without the tool's result.
  * @param {AppendQueue} appendQueue
  * @param {Finished} record
- * @param {string[] | undefined} result the events that end the call of a tool, or the guard of a held result
+ * @param {string[] | undefined} result the events that end the call of a tool
  * @param {Attempt} [attempt]
  * @returns {Promise<Finished>}
  */

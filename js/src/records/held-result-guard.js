@@ -1,15 +1,9 @@
-// A host of level 18 takes a tool's record as proof that its call has a result. So it must not continue a run while a
-// result is held back (steps/results-awaiting-requests.js). It diverges at the start record of a step that its agent
-// never calls, unless the last `dropped` of the agent's scope lists that step. No other record there has that field.
+// The runs of level 19 have *guards* around the held results of durable tools (steps/results-awaiting-requests.js):
 //
-// The step has the empty name, because nodes and the hosts of other languages ignore such a record.
-import { stepRecord } from "../events.js";
+//   { begin: "", dropped: [] }      before the record of a tool that holds its result back
+//   { begin: "", dropped: [""] }    after the last held result
+//
+// These records belong to no step. A host that took them for a step would wait for its agent to call it, and diverge.
 
-/** The name of that step. */
+/** The name in a guard. No step has it. */
 export const guardName = "";
-
-/** Goes into the append of a tool's record that holds its result back. */
-export const guardRecord = () => stepRecord({ begin: guardName, dropped: [] });
-
-/** Goes into the append of the last held result. */
-export const guardEndRecord = () => stepRecord({ begin: guardName, dropped: [guardName] });

@@ -14,7 +14,6 @@ import { resultEvent, stepRecord } from "../events.js";
 import { serializeEvent } from "../lease/append-size-limits.js";
 import { decode, encode, typesKey } from "../value-codec.js";
 import { errorOf } from "./failures.js";
-import { guardRecord } from "./held-result-guard.js";
 /** @import { AppendQueue, Attempt, Finished, Metadata } from "../types.js" */
 
 /**
@@ -54,8 +53,7 @@ export async function storeValue(appendQueue, { name, call, recall, exact, notes
     const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
     if (call) record.held = call.id;
     if (attempt.toolError !== undefined) record.toolError = attempt.toolError;
-    const guard = call ? [serializeEvent(guardRecord())] : [];
-    await appendQueue.store(() => [...attempt.kept(), ...guard, serializeEvent(stepRecord(record))]);
+    await appendQueue.store(() => [...attempt.kept(), serializeEvent(stepRecord(record))]);
     call?.hold?.(record);
     return decode(record.value, types);
   }

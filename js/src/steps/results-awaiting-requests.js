@@ -7,7 +7,6 @@ import { deepCopy } from "../cluster/json-copy.js";
 import { resultEvent, stepRecord } from "../events.js";
 import { failedResultEvent } from "../records/failed-tool-results.js";
 import { errorOf } from "../records/failures.js";
-import { guardEndRecord } from "../records/held-result-guard.js";
 import { typesKey } from "../value-codec.js";
 /** @import { Execution, Finished, Journal, Json } from "../types.js" */
 
@@ -23,8 +22,6 @@ export class ResultsAwaitingRequests {
    */
   #records = new Map();
   #hasSkippedSteps = false;
-  /** The number of tools that have begun, and whose records `add` has not got. The log can have these already. */
-  runningTools = 0;
 
   /**
    * @param {Execution} execution
@@ -69,8 +66,7 @@ export class ResultsAwaitingRequests {
   publish(record, events) {
     this.#records.delete(record.held);
     this.#journal.toolCalls.idsWithoutResult.delete(record.held);
-    const isLast = this.#records.size === 0 && this.runningTools === 0;
-    return this.#execution.storeOnce(keyOf(record), isLast ? [...events, guardEndRecord()] : events);
+    return this.#execution.storeOnce(keyOf(record), events);
   }
 
   /** Gives each call its tool's own result. */

@@ -49,12 +49,6 @@ HELD_RESULT = "heldResult"
 HELD_VALUE = "heldValue"
 """The field of a tool's record with its value, if a node could make a result for readers from the field `value`."""
 
-HELD_GUARD = "%held"
-"""The name of a step or a graph's node that no agent has. A host of level 18 diverges at it.
-
-Such a host does not know `HELD_RESULT`, and would leave the call without a result.
-"""
-
 BY_ALIAS = 'For an object of AG-UI or another pydantic model, pass model_dump(mode="json", by_alias=True)'
 """Advice for errors. Without `by_alias`, the fields have the names of Python, such as `message_id`."""
 

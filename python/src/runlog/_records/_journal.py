@@ -24,8 +24,9 @@ from dataclasses import dataclass, field
 
 from .._api_types import JsonObject
 from .._cluster._step_record_reads import StepRecords
-from .._events import HELD_GUARD, HELD_RESULT
+from .._events import HELD_RESULT
 from ._failures import is_unstored
+from ._held_result_guard import GUARD_NAME
 from ._scope_history import TimedRecord, name_of, scope_of
 from ._step_callers import StepCallers
 from ._steps_of_earlier_resumes import EarlierStep, EarlierSteps, with_content
@@ -125,7 +126,7 @@ class Journal:
         `offset` is None for a record that was not read from the log of this run.
         """
         name = name_of(record)
-        if name == HELD_GUARD:
+        if name == GUARD_NAME:
             return ""
         if "begin" in record:
             if offset is not None and _is_repeated_by_retry(self.finished.get(name, {})):

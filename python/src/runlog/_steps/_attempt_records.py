@@ -17,7 +17,7 @@ from .._retry import Backoff
 from .._step import Attempt
 from .._values._step_results import ResultCodec
 from ._execution import Execution
-from ._held_results import guard_record, own_result_fields
+from ._held_results import own_result_fields
 
 
 class AttemptRecorder:
@@ -39,13 +39,11 @@ class AttemptRecorder:
             record = attempt.record(value=json.loads(text))
         elif attempt.result_mode != "value":
             record = self._record_without_result(result_call_id, json.loads(text))
-            events.append(guard_record())
         elif attempt.error_for_readers is not None:
             record = attempt.record(value=json.loads(text), **{TOOL_ERROR: as_text(json.loads(text))})
             events.append(result_event(result_call_id, attempt.error_for_readers, {"failed": True}))
         elif holds_result:
             record = attempt.record(value=json.loads(text), **own_result_fields(result_call_id))
-            events.append(guard_record())
             # A cancel can arrive while the record is stored. The tool has finished all the same.
             self._execution.journal.held_results[result_call_id] = record
         else:

@@ -6,21 +6,13 @@ TOOL_CALL_RESULT that stands in if the hook never runs. If that lacks `content`,
 """
 
 from .._api_types import JsonObject
-from .._events import HELD_GUARD, HELD_RESULT, WITHHELD, as_text, result_event, step_record, without_none
+from .._events import HELD_RESULT, WITHHELD, as_text, result_event, without_none
 from ._execution import Execution
 
 
 def own_result_fields(call_id: str) -> JsonObject:
     """Returns the record fields of a held result for which the tool's own result stands in."""
     return {HELD_RESULT: without_none(result_event(call_id, "") | {"content": None})}
-
-
-def guard_record() -> JsonObject:
-    """Returns a record for the append of a held result, at which a host of level 18 diverges.
-
-    That host waits for its agent to call the step. A `begin` record would make a node show the step.
-    """
-    return step_record({"retry": HELD_GUARD})
 
 
 async def publish_own_results(execution: Execution) -> None:

@@ -9,9 +9,9 @@ resumed run cannot begin with one either: if it fails, the state must be rolled 
 
 The run itself ignores this record. If the run does not fail, the next run reads it instead of all earlier records:
 
-    {"step": "%graph#1", "value": TEXT, "after": ["r9", 3], "fromClosing": true}
+    {"step": "%graph#1", "value": TEXT, "after": ["r9", 3], "stateIn": "r9"}
 
-That link counts the closing state as one more record. So a host that does not know closing states fails.
+That link counts the closing state as one more record.
 """
 
 from collections.abc import Callable

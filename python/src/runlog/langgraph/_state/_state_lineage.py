@@ -247,7 +247,10 @@ def _first_with_operations(records: list[JsonObject]) -> JsonObject:
 def _whole_state_run_in(first_record: JsonObject, run_id: str) -> str | None:
     if "parts" in first_record:
         return run_id
-    return RunLink(*first_record["after"]).run_id if first_record.get("fromClosing") else first_record.get("stateIn")
+    # Up to level 19, the record after a closing state has `"fromClosing": true`. Its `stateIn` names an older state.
+    if first_record.get("fromClosing"):
+        return RunLink(*first_record["after"]).run_id
+    return first_record.get("stateIn")
 
 
 def _retried_runs(execution: Execution) -> list[str]:
