@@ -1,5 +1,6 @@
 // The last release, which scripts/releases.sh names. old-runs.js has what the hosts of earlier ones have stored.
 import { execFileSync } from "node:child_process";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -19,12 +20,13 @@ export const releasedLevel = () => Number(script("releases.sh").split("\n").at(-
 export const releasedBinary = () => script("old-binary.sh", "last");
 
 /**
- * Puts some paths of the release into a folder.
+ * Puts the JavaScript package of the release into a folder, with today's dependencies and some further paths.
  * @param {string} dir
  * @param {string[]} paths
  */
 export function unpackRelease(dir, ...paths) {
-  script("old-source.sh", "last", dir, ...paths);
+  script("old-source.sh", "last", dir, "js", ...paths);
+  cpSync(join(import.meta.dirname, "../../node_modules"), join(dir, "node_modules"), { recursive: true });
 }
 
 /**
@@ -33,6 +35,6 @@ export function unpackRelease(dir, ...paths) {
  * @returns {(entry: string) => Promise<any>}
  */
 export function releasedPackage(dir) {
-  unpackRelease(dir, "js");
+  unpackRelease(dir);
   return (entry) => import(pathToFileURL(join(dir, "js", `${entry}.js`)).href);
 }

@@ -11,6 +11,11 @@ from cluster import REPOSITORY
 from stage import Stage
 
 
+def released_level() -> int:
+    """Returns the highest level that the last release supports."""
+    return int(subprocess.check_output([REPOSITORY / "scripts/releases.sh"], text=True).split()[-1])
+
+
 class LastRelease:
     """Starts host processes. Their agents must use only names that this release has."""
 

@@ -205,11 +205,9 @@ it("this host and that of the last release continue each other's runs", async (t
   const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
   t.after(() => rmSync(dir, { recursive: true }));
   const load = releasedPackage(dir);
-  const { fetchFor: releasedFetchFor } = await load("models");
-  const released = { ...(await load("index")), fetchFor: (run) => releasedFetchFor(run) };
+  const released = { ...(await load("index")), ...(await load("models")) };
   const present = { runlog, fetchFor };
   const sender = new Requests();
-  t.mock.method(console, "warn", () => {}); // the last release warns of the tool
   const runId = crypto.randomUUID();
   for (const host of [released, present, released]) {
     const log = host.runlog(cluster.url);

@@ -24,7 +24,6 @@ import { checkAgreement, textOf } from "./promises.js";
  * @property {string[]} [seesBeside] the same if the last run does not follow the others, but the interrupt. The default
  *   is `sees`
  * @property {string[]} shows the results of "pay" in the branch at the end
- * @property {boolean} [keeps] steps outside tools return their results. Hosts of the last release run them again
  * @property {boolean} [unnamed] the interrupt does not name the call
  */
 
@@ -231,7 +230,6 @@ export const approvals = {
     shows: ["pay 2"],
   },
   "finished steps return their results after the same answer, and a failed one runs again": {
-    keeps: true,
     unnamed: true,
     turns: [
       { answer: yes, program: [step("order", { inner: [step("refund")] }), step("mail", { fails: true })] },
@@ -252,7 +250,6 @@ export const approvals = {
     shows: [],
   },
   "a step keeps a failure that the agent has handled": {
-    keeps: true,
     unnamed: true,
     turns: [
       { answer: yes, program: [step("card", { fails: true }), step("invoice"), step("mail", { fails: true })] },
@@ -267,7 +264,6 @@ export const approvals = {
     shows: [],
   },
   "other steps keep their keys after the same answer": {
-    keeps: true,
     turns: [
       {
         answer: yes,

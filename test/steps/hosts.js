@@ -16,8 +16,7 @@ import { releasedCommit, unpackRelease } from "../../js/tests/releases.js";
 export const allLanguages = ["Go", "JavaScript", "Python"];
 
 const repository = resolve(import.meta.dirname, "../..");
-/** @param {string} root this checkout, or the last release, which has its suites in another folder */
-const hostsIn = (root) => `${root === repository ? "test" : "conformance"}/steps/hosts`;
+const hostsFolder = "test/steps/hosts";
 const cache = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "runlog/steps");
 
 /**
@@ -28,7 +27,7 @@ const cache = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "run
  */
 export function buildHosts(dir, languages) {
   const old = releaseFolder();
-  if (languages.includes("Go")) buildGo(repository, `./${hostsIn(repository)}/go`, join(dir, "host"));
+  if (languages.includes("Go")) buildGo(repository, join(dir, "host"));
   return {
     Go: { program: join(dir, "host"), args: [] },
     "old Go": { program: join(old, "host"), args: [] },
@@ -49,16 +48,18 @@ export function buildHosts(dir, languages) {
  */
 export const strictHost = (root) => ({
   ...inPython(root, "strict.py"),
-  args: [join(repository, hostsIn(repository), "strict.py")],
+  args: [join(repository, hostsFolder, "strict.py")],
 });
 
 /**
  * @param {string} root
- * @param {string} main its package
  * @param {string} binary
  */
-function buildGo(root, main, binary) {
-  execFileSync("go", ["build", "-buildvcs=false", "-o", binary, main], { cwd: root, stdio: "inherit" });
+function buildGo(root, binary) {
+  execFileSync("go", ["build", "-buildvcs=false", "-o", binary, `./${hostsFolder}/go`], {
+    cwd: root,
+    stdio: "inherit",
+  });
 }
 
 /** Returns the folder with the packages and hosts of the last release. They never change, so it is made once. */
@@ -68,8 +69,8 @@ export function releaseFolder() {
   mkdirSync(cache, { recursive: true });
   const draft = mkdtempSync(`${old}-`);
   try {
-    unpackRelease(draft, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src", hostsIn(draft));
-    buildGo(draft, `./${hostsIn(draft)}/go`, join(draft, "host"));
+    unpackRelease(draft, "go.mod", "go.sum", "client", "event", "internal", "python/src", hostsFolder);
+    buildGo(draft, join(draft, "host"));
     renameSync(draft, old);
   } catch (error) {
     rmSync(draft, { recursive: true });
@@ -92,7 +93,7 @@ const quickStart = {
 /** @type {(root: string) => Command} */
 const inJavaScript = (root) => ({
   program: process.execPath,
-  args: [join(root, hostsIn(root), "host.js")],
+  args: [join(root, hostsFolder, "host.js")],
   env: quickStart,
 });
 
@@ -114,7 +115,7 @@ function inPython(root, file, environment = "oldest") {
   }).trim());
   return {
     program: python,
-    args: [join(root, hostsIn(root), file)],
+    args: [join(root, hostsFolder, file)],
     env: { ...quickStart, PYTHONPATH: join(root, "python/src") },
   };
 }

@@ -50,8 +50,7 @@
  * @typedef {{ op: "fail", panics?: boolean, public?: string }} Fail
  * @typedef {{ op: "native", name: string }} Native
  *
- * @typedef {{ label: string, name: string, uncaught?: boolean } & (Nap | Inbox | Call | Defer)} Wait only the present
- *   packages have these steps
+ * @typedef {{ label: string, name: string, uncaught?: boolean } & (Nap | Inbox | Call | Defer)} Wait
  * @typedef {{ op: "nap", ms?: number, until?: number }} Nap `run.sleep`, with a duration or a date
  * @typedef {{ op: "inbox", waitMs?: number }} Inbox
  * @typedef {{ op: "call", input: Record<string, unknown> } & CallOptions} Call

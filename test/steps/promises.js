@@ -77,7 +77,8 @@ export async function checkPromises(run) {
   const tools = finished
     .filter(({ step }) => step.op === "tool")
     .map((tool) => {
-      const hidesError = tool.step.fails && tool.text !== "interrupted" && !/^(old|level 18) /.test(tool.host ?? "");
+      // In the stored runs of level 18, the result of a failed tool is its exception.
+      const hidesError = tool.step.fails && tool.text !== "interrupted" && !tool.host?.startsWith("level 18 ");
       return hidesError ? { ...tool, text: "The tool failed." } : tool;
     });
   assert.deepEqual(

@@ -189,7 +189,6 @@ function* kills(first, next) {
   for (const [name, scenario] of Object.entries(deploys))
     if (!waits(scenario)) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
   for (const [name, scenario] of Object.entries(approvals)) {
-    if (scenario.keeps && next.startsWith("old")) continue;
     yield [name, (stage) => playApproval(stage, scenario, first, next, false)];
     if (inFull(first, next))
       yield [`${name}, on another branch`, (stage) => playApproval(stage, scenario, first, next, true)];

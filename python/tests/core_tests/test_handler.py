@@ -23,6 +23,7 @@ import runlog
 from callers_scope import CallersTransport
 from cluster import REPOSITORY
 from proxy import proxy
+from runlog._cluster._level_check import PACKAGE_LEVEL
 from stage import Stage, until
 
 Wake = tuple[str, dict[str, str]]
@@ -123,7 +124,7 @@ async def test_only_a_new_wake_for_its_runs_starts_the_work(secure_stage: Stage,
 async def test_a_cluster_with_an_older_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     wake = await wake_for(stage, "old")
     monkeypatch.setattr("runlog._cluster._level_check._GRACE_TIME", 0)
-    old = (200, b'{"open":true,"level":18}')
+    old = (200, b'{"open":true,"level":%d}' % (PACKAGE_LEVEL - 1))
     with proxy(stage.cluster.urls[0], lambda _, path: old if "/access" in path else None) as url:
         response = await runlog.Client(url).handler(nothing, agent="old", work=600)(*wake)
     assert response == (503, '{"error": "the host cannot work: upgrade_pending"}')

@@ -12,12 +12,16 @@ import pytest
 
 import runlog
 from cluster import REPOSITORY, Cluster
+from last_release import released_level
 from proxy import proxy, refusal
 from runlog._cluster._level_check import PACKAGE_LEVEL
 from stage import Stage, until, user_input
 
 ACCESS = "/v1/access"
-TOO_LOW = f"upgrade_pending: .* needs level {PACKAGE_LEVEL}, .* has level 18. Upgrade all nodes first, .* --hold-level"
+TOO_LOW = (
+    f"upgrade_pending: .* needs level {PACKAGE_LEVEL}, .* has level {released_level()}. "
+    "Upgrade all nodes first, .* --hold-level"
+)
 
 
 @pytest.fixture
@@ -26,7 +30,7 @@ def no_grace(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(params=["last release", "held level"])
-def at_level_18(request: pytest.FixtureRequest, binary: str, tmp_path: Path) -> Iterator[Cluster]:
+def old_cluster(request: pytest.FixtureRequest, binary: str, tmp_path: Path) -> Iterator[Cluster]:
     last = subprocess.check_output([REPOSITORY / "scripts/old-binary.sh", "last"], text=True).strip()
     with Cluster(last, tmp_path, size=1) as cluster:
         if request.param == "held level":
@@ -47,10 +51,10 @@ async def test_requests_have_the_level_of_the_nodes(cluster: Cluster) -> None:
 
 @pytest.mark.usefixtures("no_grace")
 async def test_a_client_sends_nothing_until_the_upgrade(
-    at_level_18: Cluster, binary: str, warned: pytest.LogCaptureFixture
+    old_cluster: Cluster, binary: str, warned: pytest.LogCaptureFixture
 ) -> None:
     paths: list[str] = []
-    with proxy(at_level_18.urls[0], lambda _, path: paths.append(path)) as url:
+    with proxy(old_cluster.urls[0], lambda _, path: paths.append(path)) as url:
         async with runlog.Client(url) as log:
             serving = asyncio.create_task(log.serve(nothing))
             calls = [log.ask(user_input("Hi")), log.record(nothing), log.run("r"), anext(log.follow("t"))]
@@ -59,10 +63,10 @@ async def test_a_client_sends_nothing_until_the_upgrade(
                 with pytest.raises(runlog.RunlogError, match=TOO_LOW):
                     await call
             await until(lambda: "serve waits" in warned.text)
-            assert ({*paths}, at_level_18.get("/v1/runs")["runs"], serving.done()) == ({ACCESS}, [], False)
+            assert ({*paths}, old_cluster.get("/v1/runs")["runs"], serving.done()) == ({ACCESS}, [], False)
 
-            await asyncio.to_thread(at_level_18.upgrade, binary)
-            await until(lambda: at_level_18.http.get(ACCESS).json()["level"] == PACKAGE_LEVEL)
+            await asyncio.to_thread(old_cluster.upgrade, binary)
+            await until(lambda: old_cluster.http.get(ACCESS).json()["level"] == PACKAGE_LEVEL)
             assert await log.result(await log.ask(user_input("Hi"))) is None
             await log.drain()
             await serving
@@ -81,7 +85,7 @@ async def test_a_node_without_the_field_or_the_route(cluster: Cluster, response:
 
 async def test_another_node_knows_the_level_already(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runlog._cluster._level_check._GRACE_TIME", 300)
-    with proxy(cluster.urls[0], lambda *_: (200, b'{"open":true,"level":18}')) as behind:
+    with proxy(cluster.urls[0], lambda *_: (200, b'{"open":true,"level":%d}' % (PACKAGE_LEVEL - 1))) as behind:
         async with runlog.Client([behind, cluster.urls[0]]) as log:
             assert await asyncio.gather(log.run("absent"), log.run("absent")) == [None, None]
 

@@ -8,7 +8,6 @@ import os
 import re
 import subprocess
 import sys
-import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -20,7 +19,7 @@ import pytest
 import ledger
 import runlog
 from cluster import REPOSITORY, Cluster
-from guide_to_models import SHOP, replaced
+from guide_to_models import SHOP
 from old_chat import load_old_chat
 from runlog.models import tool_key
 from stage import Stage, resume_input, until
@@ -326,27 +325,27 @@ async def test_the_error_of_a_model_fails_the_run(chat: Chat) -> None:
     await chat.run("soil", "failed")
 
 
-def recipe_of_last_release(title: str) -> str:
-    commit = subprocess.check_output([REPOSITORY / "scripts/releases.sh", "last"], text=True).strip()
-    guide = subprocess.check_output(["git", "show", f"{commit}:docs/howto/models.md"], cwd=REPOSITORY, text=True)
-    program, *blocks = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
-    first_lines = next(block for block in blocks if block.startswith("@durable_tool\nasync def charge"))
-    [block] = re.findall(rf"#### {title}\n\n```python\n(.*?)```", guide, re.DOTALL)
-    imports, lines = block.split("\n\n", 1)
-    return replaced(
-        program, "async def main", f"{imports}\n{first_lines}{textwrap.indent(lines, '    ')}\nasync def main"
+@every_recipe
+async def test_the_recipe_of_the_last_release_runs_and_its_chat_continues(
+    chat: Chat, name: str, tmp_path: Path
+) -> None:
+    subprocess.run([REPOSITORY / "scripts/old-source.sh", "last", tmp_path, "examples/recipes"], check=True)
+    chat.script([CHARGE | {"id": "old"}])
+    process = chat.start(
+        f"import runpy, sys\nsys.path.insert(0, {str(tmp_path / 'examples/recipes')!r})\n"
+        f"runpy.run_module('{name}_agent', run_name='__main__')"
     )
 
+    async def status_after(input: Any) -> str:
+        run_id = await chat.stage.ask(input)
+        await until(lambda: process.poll() is not None or chat.stage.cluster.get(f"/v1/runs/{run_id}")["ended"])
+        return (await chat.stage.log.run(run_id))["status"]
 
-@every_recipe
-async def test_the_recipe_of_the_last_release_runs_and_its_chat_continues(chat: Chat, name: str) -> None:
-    chat.script([CHARGE | {"id": "old"}])
-    run_id = await chat.stage.ask("My first words")
-    process = chat.start(recipe_of_last_release(TITLES[name]))
-    await until(lambda: process.poll() is not None or chat.stage.cluster.get(f"/v1/runs/{run_id}")["ended"])
+    assert await status_after("My first words") == ("waiting" if chat.has_state else "completed")
+    if chat.has_state:
+        assert await status_after(await chat.decision(True)) == "completed"
     process.kill()
     process.wait()
-    assert (await chat.stage.log.run(run_id))["status"] == "completed"
     chat.script()
     await chat.turn("soil")
     await chat.turn("seeds")

@@ -1,7 +1,6 @@
 """A node with a `retry_policy` runs from its start in each attempt. Its finished steps, waits and children run once."""
 
 import asyncio
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -194,9 +193,11 @@ async def packing_agent(run: runlog.Run) -> None:
     await runs(retried(ships_and_packs))(run)
 
 
-async def test_a_run_of_the_last_release_continues_in_its_second_attempt(stage: Stage, tmp_path: Path) -> None:
+async def test_a_run_of_the_last_release_continues_in_its_second_attempt(
+    stage: Stage, last_release: LastRelease
+) -> None:
     run_id = await stage.ask()
-    await LastRelease(stage, tmp_path).kill_at(packing_agent, run_id, "packing")
+    await last_release.kill_at(packing_agent, run_id, "packing")
     effects = count("charge"), count("ship")
     await stage.take(packing_agent, run_id)
     assert (count("charge"), count("ship")) == effects

@@ -124,28 +124,28 @@ async def pays_for_each_message(run: runlog.Run) -> None:
     await graphs.runs(graph.add_edge("reply", "listen").compile())(run)
 
 
-async def fail_after_a_closing_state(stage: Stage) -> str:
+async def fail_after_a_closing_state(stage: Stage) -> None:
     first = (await stage.turn(pays_for_each_message, "a", "waiting")).run_id
     await answer(stage, pays_for_each_message, "b")
     expire(stage, first)
     assert stores(stage, await answer(stage, pays_for_each_message, "c"), "closingState")
     ledger.note("broken")
-    failed = await answer(stage, pays_for_each_message, "d", "failed")
+    await answer(stage, pays_for_each_message, "d", "failed")
     ledger.note("mended")
-    return failed
 
 
-async def ask_beside(stage: Stage, failed: str) -> str:
-    """Sends the decision of a failed run again, in another branch."""
-    decision = resume_input((await stage.interrupts())[-1], "d")
-    return await stage.ask(decision, parent_run_id=(await stage.log.run(failed))["parentRunId"])
+async def ask_beside(stage: Stage) -> str:
+    """Sends the decision of the failed run again, in another branch."""
+    asked = (await stage.log.thread(stage.thread_id))["interrupts"][-1]
+    return await stage.ask(resume_input(asked["interrupt"], "d"), parent_run_id=asked["runId"])
 
 
 @pytest.mark.parametrize("host", ["this release", "the last release"])
 async def test_a_sibling_continues_a_failed_resume_after_a_closing_state(
     stage: Stage, last_release: LastRelease, host: str
 ) -> None:
-    run_id = await ask_beside(stage, await fail_after_a_closing_state(stage))
+    await fail_after_a_closing_state(stage)
+    run_id = await ask_beside(stage)
     if host == "this release":
         await stage.take(pays_for_each_message, run_id, "waiting")
     else:
@@ -156,5 +156,5 @@ async def test_a_sibling_continues_a_failed_resume_after_a_closing_state(
 async def test_a_sibling_continues_a_failed_resume_that_has_from_closing(own_stage: Stage) -> None:
     failed = await load_old_chat(own_stage, "19-failure-after-a-closing-state")
     assert stores(own_stage, failed, "fromClosing")
-    await own_stage.take(pays_for_each_message, await ask_beside(own_stage, failed), "waiting")
+    await own_stage.take(pays_for_each_message, await ask_beside(own_stage), "waiting")
     assert ledger.entries("pay") == []

@@ -50,7 +50,7 @@ async def test_a_tool_of_an_mcp_server_pays_once_in_each_turn(host: Host) -> Non
 
 @pytest.fixture
 def recipes(tmp_path: Path) -> list[str]:
-    """The two recipes for Pydantic AI in the guide of the last release."""
+    """The two recipes for Pydantic AI in the guide of level 18."""
     pytest.importorskip("pydantic_ai")
     subprocess.run([REPOSITORY / "scripts/old-source.sh", "913d52ed", tmp_path, "docs/howto/models.md"], check=True)
     section = (tmp_path / "docs/howto/models.md").read_text().partition("### Pydantic AI")[2]

@@ -1,4 +1,4 @@
-"""Pydantic AI with `transport_for`. test_example.py kills the recipes of the last release."""
+"""Pydantic AI with `transport_for`. test_example.py kills the recipes of level 18."""
 
 from typing import Any
 

@@ -20,7 +20,7 @@ const python = execFileSync(join(repository, "python/check"), ["newest", "sh", "
 export function startPlayers({ isReleased = false } = {}) {
   const root = isReleased ? mkdtempSync(join(tmpdir(), "runlog-")) : repository;
   if (isReleased) {
-    unpackRelease(root, "js", "python/src");
+    unpackRelease(root, "python/src");
     after(() => rmSync(root, { recursive: true }));
   }
   return { JavaScript: start(process.execPath, "player.js", root), Python: start(python, "player.py", root) };
