@@ -4,11 +4,10 @@ import { createGoogleGenerativeAI } from "@ai-sdk/google";
 import { createOpenAI } from "@ai-sdk/openai";
 import { invoke as invokeAiSdk } from "@runlog/client/ai-sdk";
 import { invoke as invokeTanStack } from "@runlog/client/tanstack";
-import { chat, toolDefinition } from "@tanstack/ai";
-import { createAnthropicChat } from "@tanstack/ai-anthropic";
-import { createGeminiChat } from "@tanstack/ai-gemini";
+import * as newestCore from "@tanstack/ai";
 import { createOpenaiChat, createOpenaiChatCompletions } from "@tanstack/ai-openai";
 import { stepCountIs, streamText } from "ai";
+import { core, createAnthropicChat, createGeminiChat } from "tanstack-providers";
 import { z } from "zod";
 import { apiKey } from "./libraries.js";
 
@@ -31,6 +30,9 @@ export const tanStackAdapters = {
   gemini: (url) => createGeminiChat("m", apiKey, { httpOptions: { baseUrl: url } }),
 };
 
+/** The version of `@tanstack/ai` that npm installs with each adapter. */
+export const tanStackCores = { openai: newestCore, responses: newestCore, anthropic: core, gemini: core };
+
 /** Returns the options of `streamText` with the tool `charge`. */
 export const aiSdkOptions = ({ api, url, charge }) => ({
   model: aiSdkModels[api](url),
@@ -40,14 +42,16 @@ export const aiSdkOptions = ({ api, url, charge }) => ({
   providerOptions: { openai: { store: false } }, // otherwise a prompt has only the ids of earlier replies
 });
 
+/** Returns the options of `chat` with the tool `charge`. */
+export function tanStackOptions({ api, url, charge, needsApproval }) {
+  const definition = { name: "charge", description: "Charges a card", inputSchema, needsApproval };
+  const tool = tanStackCores[api].toolDefinition(definition).server(charge);
+  return { adapter: tanStackAdapters[api](url), tools: [tool], debug: false };
+}
+
 /** Each gets a run, `{ api, url, charge }`, and further options of its framework. */
 export const adapters = {
   "AI SDK": (run, setup, options) => invokeAiSdk(run, streamText, { ...aiSdkOptions(setup), ...options }),
-  "TanStack AI": (run, { api, url, charge }, options) =>
-    invokeTanStack(run, chat, {
-      adapter: tanStackAdapters[api](url),
-      tools: [toolDefinition({ name: "charge", description: "Charges a card", inputSchema }).server(charge)],
-      debug: false,
-      ...options,
-    }),
+  "TanStack AI": (run, setup, options) =>
+    invokeTanStack(run, tanStackCores[setup.api].chat, { ...tanStackOptions(setup), ...options }),
 };

@@ -10,13 +10,13 @@ import { agentEvents, invoke } from "@runlog/client/ai-sdk";
 import { fetchFor } from "@runlog/client/models";
 import { counted } from "@runlog/client/tanstack";
 import { chat } from "@tanstack/ai";
-import { googleMapsTool, googleSearchRetrievalTool, googleSearchTool } from "@tanstack/ai-gemini/tools";
 import { codeInterpreterTool, fileSearchTool, imageGenerationTool, webSearchTool } from "@tanstack/ai-openai/tools";
 import { embed, generateObject, generateText, streamText } from "ai";
 import OpenAI from "openai";
+import { geminiTools } from "tanstack-providers";
 import { z } from "zod";
 import { releasedPackage } from "../../js/tests/releases.js";
-import { adapters, aiSdkOptions, tanStackAdapters } from "./adapters.js";
+import { adapters, aiSdkOptions, tanStackAdapters, tanStackCores } from "./adapters.js";
 import { apiKey } from "./libraries.js";
 import { cluster, mock, play, recordsOf } from "./stage.js";
 
@@ -126,14 +126,16 @@ it("TanStack AI marks a call that has a billed tool of the provider, unless its 
     ["responses", imageGenerationTool({}), 1],
     ["responses", webSearchTool({ type: "web_search" }), undefined],
     ["responses", { name: "file_search", description: "A tool of the program." }, undefined],
-    ["gemini", googleSearchTool(), 1],
-    ["gemini", googleSearchRetrievalTool(), 1],
-    ["gemini", googleMapsTool(), 1],
+    ["gemini", geminiTools.googleSearchTool(), 1],
+    ["gemini", geminiTools.googleSearchRetrievalTool(), 1],
+    ["gemini", geminiTools.googleMapsTool(), 1],
   ]) {
     const adapter = tanStackAdapters[api](mock.script({ turns: [{ text: "Hi." }] }).url);
     const options = { messages: [{ role: "user", content: prompt }], tools: [tool], stream: false };
     const { records } = await play((run) =>
-      run.step("ask", (step) => chat({ ...options, adapter: counted(step, adapter), threadId: step.key })),
+      run.step("ask", (step) =>
+        tanStackCores[api].chat({ ...options, adapter: counted(step, adapter), threadId: step.key }),
+      ),
     );
     const [entry] = records.flatMap(({ usage = [] }) => usage);
     assert.deepEqual([entry.inputTokens, entry.toolsWithHiddenCalls], [100, expected], tool.name);

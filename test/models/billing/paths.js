@@ -4,10 +4,9 @@
 import { agentEvents } from "@runlog/client/ai-sdk";
 import { fetchFor } from "@runlog/client/models";
 import { counted } from "@runlog/client/tanstack";
-import { chat, toolDefinition } from "@tanstack/ai";
 import { generateText, streamText } from "ai";
 import { z } from "zod";
-import { adapters, aiSdkModels, aiSdkOptions, tanStackAdapters } from "../adapters.js";
+import { adapters, aiSdkModels, aiSdkOptions, tanStackAdapters, tanStackCores } from "../adapters.js";
 import { clients } from "../libraries.js";
 
 /** The prompt of the call inside the tool. */
@@ -92,7 +91,7 @@ export const paths = {
     agent(run, setup) {
       const ask = (step) =>
         Array.fromAsync(
-          chat({
+          tanStackCores[setup.api].chat({
             ...tanStackSettings(setup),
             adapter: counted(step, tanStackAdapters[setup.api](setup.url)),
             threadId: step.key,
@@ -106,13 +105,13 @@ export const paths = {
   },
   "the chunks of TanStack AI": {
     agent: ({ runId, threadId }, setup) =>
-      chat({
+      tanStackCores[setup.api].chat({
         ...tanStackSettings(setup),
         adapter: tanStackAdapters[setup.api](setup.url),
         tools: [
-          toolDefinition({ name: "charge", description: "Charges", inputSchema: z.object({}) }).server(() =>
-            setup.inTool(),
-          ),
+          tanStackCores[setup.api]
+            .toolDefinition({ name: "charge", description: "Charges", inputSchema: z.object({}) })
+            .server(() => setup.inTool()),
         ],
         messages: user("Go."),
         runId,
