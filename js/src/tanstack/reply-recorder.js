@@ -5,6 +5,7 @@
 // The recorder writes through the step's `Attempt`. `say` streams text to readers at once, `endWith` sets the metadata
 // of a message's END event, and `emit` adds events that are stored with the step's record.
 import { callEvents } from "../events.js";
+import { canonicalJson, isObject, tryParseJson } from "../json.js";
 import { longText } from "../records/text-deduplication.js";
 import { providerResultEvent } from "./provider-call-results.js";
 import { ReplyLayout } from "./reply-layout.js";
@@ -28,6 +29,11 @@ export class ReplyRecorder {
    * @type {Map<string, object | undefined>}
    */
   #texts = new Map();
+  /**
+   * The ids of the messages with reasoning, in the order in which they have begun.
+   * @type {string[]}
+   */
+  #reasoningIds = [];
   /**
    * The ids of the calls whose arguments are complete.
    * @type {Set<string>}
@@ -68,7 +74,7 @@ export class ReplyRecorder {
         return;
       case "TOOL_CALL_END":
         this.#endedIds.add(toolCallId);
-        if (call) call.args = chunk.metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
+        if (call) call.args = finalArguments(call.args, chunk);
         return;
       default:
         this.#otherChunks.push(chunk);
@@ -89,6 +95,7 @@ export class ReplyRecorder {
   /** @param {any} chunk */
   #addReasoning(chunk) {
     const messageId = this.#uniqueId(chunk.messageId);
+    if (!this.#reasoningIds.includes(messageId)) this.#reasoningIds.push(messageId);
     this.#stream("REASONING", messageId, chunk);
     this.#layout.add({ type: "thinking", of: messageId });
   }
@@ -119,12 +126,23 @@ export class ReplyRecorder {
    */
   #addSignature(chunk) {
     const { type, subtype, encryptedValue } = chunk;
-    const entityId = subtype === "message" ? this.#uniqueId(chunk.entityId) : chunk.entityId;
+    const entityId = subtype === "message" ? this.#signedMessageId(chunk.entityId) : chunk.entityId;
     this.#otherChunks = this.#otherChunks.filter((other) => other.type !== type || other.entityId !== entityId);
     // A long signature that the metadata of its tool call has already is not stored again.
     const isInCall =
       encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
     if (!isInCall) this.#otherChunks.push({ ...chunk, entityId });
+  }
+
+  /**
+   * Returns the message that a signature belongs to. Before version 1 of TanStack AI, a signature names a STEP_FINISHED
+   * and no message. `chat` gives it to the newest reasoning, so the transcript must do the same.
+   * @param {string} entityId
+   */
+  #signedMessageId(entityId) {
+    const namedId = this.#uniqueId(entityId);
+    const isMessage = this.#reasoningIds.includes(namedId) || this.#texts.has(namedId);
+    return isMessage ? namedId : (this.#reasoningIds.at(-1) ?? namedId);
   }
 
   /**
@@ -168,6 +186,23 @@ export class ReplyRecorder {
   #uniqueId(id) {
     return `${id}-${this.#attempt.id}`;
   }
+}
+
+/**
+ * Returns the arguments that `chat` gives a call. Its TOOL_CALL_END can correct the streamed ones, or be the only chunk
+ * that has them. From version 1 of TanStack AI on, it has them as a text. Before, it has only the parsed `input`.
+ * @param {string} streamed
+ * @param {any} end
+ */
+function finalArguments(streamed, end) {
+  const { args, input = end.input } = end.metadata?.tanstack ?? {};
+  if (typeof args === "string") return args;
+  if (!isObject(input)) return streamed;
+  const parsed = tryParseJson(streamed);
+  // An adapter sends an empty input for arguments that it cannot parse. A call that was cut off must not look complete.
+  if (parsed === undefined && Object.keys(input).length === 0) return streamed;
+  // The streamed text is more exact than its value, for example in a long number.
+  return canonicalJson(parsed) === canonicalJson(input) ? streamed : JSON.stringify(input);
 }
 
 const isContent = (/** @type {{ type: string }} */ { type }) => type.endsWith("_CONTENT");
