@@ -3,6 +3,7 @@
 import { isEdit, unclearDecisionError, verdictOf } from "../conversation/verdicts.js";
 import { isObject } from "../json.js";
 import { parseCallArguments, untrustedEditObstacle } from "../steps/approved-call-checks.js";
+import { idInChatOf } from "./approved-call-enforcement.js";
 /** @import { ApprovedCalls } from "../steps/approved-call-checks.js" */
 /** @import { History, Json } from "../types.js" */
 
@@ -36,6 +37,19 @@ export function checkedDecisions(decisions, { checks, interrupts, allowsUntruste
       return { ...decision, payload: { ...payload, editedArgs } };
     }),
   );
+}
+
+/**
+ * Returns the ids in `chat` of the calls that are denied.
+ * @param {Json[]} decisions from `checkedDecisions`
+ * @param {History["interrupts"]} interrupts
+ */
+export function deniedCallIds(decisions, interrupts) {
+  return decisions.flatMap(({ interruptId, status, payload }) => {
+    const request = interrupts.findLast((entry) => entry.interruptId === interruptId);
+    if (!request || !isApprovalRequest(request.interrupt) || status !== "resolved") return [];
+    return payload.approved ? [] : [idInChatOf(request.interrupt)];
+  });
 }
 
 /**

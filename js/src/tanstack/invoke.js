@@ -14,7 +14,7 @@ import { flagOf } from "../options/value-checks.js";
 import { withResults } from "../records/steps-of-earlier-resumes.js";
 import { AgentLoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, executionSymbol } from "../steps/scope.js";
-import { checkedDecisions } from "./approval-decisions.js";
+import { checkedDecisions, deniedCallIds } from "./approval-decisions.js";
 import { idInChatOf, withCallAsShown } from "./approved-call-enforcement.js";
 import { trackApprovedCalls } from "./approved-call-tracker.js";
 import { approverEdits } from "./approver-edits.js";
@@ -102,6 +102,7 @@ export async function invoke(run, chat, given) {
   // The run fails at its end if `chat` has silently skipped one. The tracker tells it which calls `chat` has handled.
   const tracker = trackApprovedCalls(execution.approved, approved, resumed, options.tools);
   state.tools.results.edits = approverEdits(resumed, resume.decisions, history.messages);
+  state.tools.results.deniedIds = new Set(deniedCallIds(resume.decisions ?? [], history.interrupts));
 
   const startChat = () =>
     chat({

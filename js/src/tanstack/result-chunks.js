@@ -43,11 +43,12 @@ const unlessEmpty = (fields) => (Object.keys(fields).length > 0 ? fields : undef
 /**
  * Converts TanStack's chunk with a tool result into the event that the log stores.
  * @param {any} chunk
+ * @param {boolean} [isDenied] whether a decision has denied the call, even if the chunk does not say so
  */
-export function resultOf({ toolCallId, content, metadata }) {
+export function resultOf({ toolCallId, content, metadata }, isDenied) {
   const { state, toolResultOutcome } = metadata?.tanstack ?? {};
   let outcome;
-  if (toolResultOutcome === "denied") outcome = { denied: true };
+  if (isDenied || toolResultOutcome === "denied") outcome = { denied: true };
   else if (state === "output-error") outcome = { failed: true };
   // `withPartsMark` flags a result that is a list of parts with files.
   return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));

@@ -47,6 +47,11 @@ export class ToolResults {
    */
   edits = new Map();
   /**
+   * The calls that this run denies. invoke.js sets this, because `chat` marks a denial only from its version 1 on.
+   * @type {Set<string>}
+   */
+  deniedIds = new Set();
+  /**
    * The calls for which the model gets a warning if they are cut off, whatever their metadata in `chat` says. invoke.js
    * adds those of earlier runs.
    * @type {Set<string>}
@@ -104,8 +109,11 @@ export class ToolResults {
     const { toolCallId: id } = info;
     if (this.#hasLateChecks || !this.#heldIds.has(id)) return;
     const { isBehind } = this.#steps.scope.order;
-    // Middleware can reject a result with `abort`. And a replay must add no step before those that are recorded.
-    if (!this.held.hasBegun(`result:${id}`) && (signal?.aborted || isBehind)) return;
+    // Middleware can reject a result with `abort`. Before version 1, `chat` passes the loop's own signal, which does
+    // not show that. The result then waits until `chat` yields it.
+    const mayBeRejected = signal?.aborted || signal === this.#steps.controller.signal;
+    // A replay must add no step before those that are recorded.
+    if (!this.held.hasBegun(`result:${id}`) && (mayBeRejected || isBehind)) return;
     const chunk = chunkOf(info);
     if (!chunk) return;
     const step = this.#store(chunk);
@@ -133,6 +141,7 @@ export class ToolResults {
   beginCall(id, metadata) {
     this.#hasMark.set(id, mayHaveBegun(metadata, true));
     this.storedIds.delete(id);
+    this.deniedIds.delete(id);
     this.#heldIds.delete(id);
     this.#earlySteps.delete(id);
     this.#exceptions.delete(id);
@@ -165,7 +174,7 @@ export class ToolResults {
     const { toolCallId: id } = chunk;
     const needsMark = this.begunIds.has(id) && !this.isMarked(id);
     const marked = needsMark ? { ...chunk, metadata: { ...chunk.metadata, ...mayRunMark(false) } } : chunk;
-    const result = resultOf(marked);
+    const result = resultOf(marked, this.deniedIds.has(id));
     const shown = this.#exceptions.has(id) ? withoutException(result, this.#exceptions.get(id)) : result;
     const toolError = shown === result ? undefined : result.content;
     await this.held.publish(id, [...(this.edits.get(id) ?? []), shown], toolError);
