@@ -15,7 +15,7 @@ from agents.tool_context import ToolContext
 
 from .._framework_versions import Framework
 
-SDK = Framework("openai-agents", oldest="0.10", newest="0.30")
+SDK = Framework("openai-agents", oldest="0.10", newest="0.32")
 SDK.warn_if_untested()
 
 SDK.require(
