@@ -12,5 +12,10 @@ export default [
       "one-var": ["error", "never"],
     },
   },
+  // Only Node.js runs these files. tsconfig.portable.json says why the rest of the package has an older target.
+  {
+    files: ["testing.js", "src/testing/*.js", "tests/*.js", "**/*.test.js", "**/*.mjs"],
+    languageOptions: { ecmaVersion: 2026 },
+  },
   { files: ["tests/*.js", "*.test.js", "**/*.mjs"], languageOptions: { globals: globals.node } },
 ];
