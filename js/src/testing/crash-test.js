@@ -178,8 +178,7 @@ const nondeterminismError = ({ text }) => new Error(`Two runs without a crash di
  */
 function pointNamerFactory(first, second) {
   const stepOf = (/** @type {Point} */ { agent, step }) => JSON.stringify([agent, step]);
-  const ofSecond = new Set(second.map(stepOf));
-  const fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
+  const fixed = new Set(first.map(stepOf)).intersection(new Set(second.map(stepOf)));
   return () => {
     /** @type {Map<string, number>} */
     const counts = new Map();

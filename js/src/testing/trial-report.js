@@ -178,7 +178,7 @@ function visiblePart({ role, name, content, error, toolCalls, toolCallId, metada
  */
 function masking(ids) {
   const longestFirst = [...new Set(ids)].filter((id) => id.length >= shortestId).sort((a, b) => b.length - a.length);
-  const pattern = new RegExp(longestFirst.map((id) => id.replace(/[^\w]/g, "\\$&")).join("|"), "g");
+  const pattern = new RegExp(longestFirst.map(RegExp.escape).join("|"), "g");
   return (value) =>
     JSON.parse(JSON.stringify(value), (_, part) => (typeof part === "string" ? part.replace(pattern, "<id>") : part));
 }

@@ -153,9 +153,8 @@ export class Trial {
   }
 
   async #runs() {
-    const runs = [];
-    for await (const run of this.log.runs({ prefix: this.prefix })) runs.unshift(run);
-    return runs;
+    const newestFirst = await Array.fromAsync(this.log.runs({ prefix: this.prefix }));
+    return newestFirst.reverse();
   }
 
   /**
@@ -172,8 +171,7 @@ export class Trial {
     const { host } = living;
     // From now on, the run reports its crash points to the host, which may die at one of them.
     host.attach(run, this.log.holder, name);
-    const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
-    this.seen.set(run.runId, seen);
+    const seen = this.seen.getOrInsertComputed(run.runId, () => ({ input: structuredClone(run.input) }));
     // With the option `declared`, the input after a decision keeps the fields of the first input.
     if (this.#subject.declared) Object.assign(run, { input: withFirstInput(run.input, run.firstInput) });
     const result = await this.hosts.callAgent(living, name, run);
