@@ -32,6 +32,9 @@ marked() { # pattern, packages
       name != "" && (whole_file || $0 ~ pattern) { print folder "\t" name; name = "" }'
 }
 
+# compile is quicker than `go test`, whose tests must not get this GOGC: a node sizes its heap only if that is unset.
+compile() { GOGC=400 go list -test -export "$@" >/dev/null; }
+
 # run_marked gives a command the flag -run with these tests, and their packages.
 run_marked() { # the lines of `marked`, command
   local folders
@@ -39,10 +42,15 @@ run_marked() { # the lines of `marked`, command
   "${@:2}" -count 1 -timeout 30m -run "^($(cut -f 2 <<<"$1" | sort -u | paste -sd '|'))\$" "${folders[@]}"
 }
 
+run_plain() { # the lines of `marked`
+  local folders
+  mapfile -t folders < <(cut -f 1 <<<"$1" | sort -u)
+  compile "${e2e[@]}" "${folders[@]}" && run_marked "$1" go test "${e2e[@]}"
+}
+
 second_tier() { # packages
   local tests
-  tests=$(marked '^//go:build .*e2e|tier[.](Long|Large)[(]' "$@")
-  run_marked "$tests" go test "${e2e[@]}"
+  tests=$(marked '^//go:build .*e2e|tier[.](Long|Large)[(]' "$@") && run_plain "$tests"
 }
 
 # raced runs both tiers of some packages. The replay of a recorded log has one goroutine, so it needs no detector.
@@ -50,8 +58,9 @@ raced() { # packages
   local large plain status=0
   large=$(marked 'tier[.]Large[(]' "$@")
   plain=$(marked 'tier[.]Large[(]|^func TestRecordedLogs' "$@")
+  scripts/race.sh --compile "$@"
   RUNLOG_BREADTH=narrow scripts/race.sh -count 1 -timeout 30m -skip RecordedLogs "$@" || status=$?
-  run_marked "$plain" go test "${e2e[@]}" || status=$?
+  run_plain "$plain" || status=$?
   [ "${RUNLOG_BREADTH:-}" = narrow ] || RAPID_CHECKS=10 run_marked "$large" scripts/race.sh || status=$?
   return "$status"
 }
@@ -61,7 +70,7 @@ first_tier() {
   packages=$(except nomsgpack "${engine[@]}" "${gateway[@]}" | paste -sd ' ')
   GOFLAGS="${GOFLAGS:-} -count=1" make --silent test PACKAGES="$packages" || status=$?
   # Without the tag e2e, nothing else compiles the tests of these packages.
-  go list -test -export "${engine[@]}" "${gateway[@]}" >/dev/null || status=$?
+  compile "${engine[@]}" "${gateway[@]}" || status=$?
   second_tier "${readers[@]}" || status=$?
   return "$status"
 }
@@ -75,8 +84,8 @@ go)
   second_tier "${packages[@]}"
   ;;
 build)
-  go list -test -export ./... >/dev/null
-  go list -test -export "${e2e[@]}" ./... >/dev/null
+  compile ./...
+  compile "${e2e[@]}" ./...
   scripts/race.sh --compile "${engine[@]}" "${gateway[@]}"
   ;;
 *)

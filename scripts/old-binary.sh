@@ -15,7 +15,7 @@ if [ ! -x "$binary" ]; then
   source=$(mktemp -d "$cache/source.XXXXXX")
   trap 'rm -rf "$source"' EXIT
   scripts/old-source.sh "$commit" "$source"
-  go build -C "$source" -buildvcs=false -o runlog ./cmd/runlog
+  GOGC=400 go build -C "$source" -buildvcs=false -o runlog ./cmd/runlog
   mv "$source/runlog" "$binary" # in one step, because tests can call this script at the same time
 fi
 echo "$binary"
