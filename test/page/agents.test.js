@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
-import { accessible, closePages, cluster, darkAndNarrow, open, stop } from "./stage.js";
+import { accessible, closeBrowser, closePages, darkAndNarrow, openTab } from "./browser.js";
 
-const node = await startCluster({ secure: true, single: true, binary: cluster.binary });
+const node = await startCluster({ secure: true, single: true });
 const [url] = node.urls;
 after(async () => {
   await node.stop();
-  await stop();
+  await closeBrowser();
 });
 afterEach(closePages);
 
@@ -30,12 +30,7 @@ async function api(method, path, body) {
 }
 
 /** @param {string} path */
-const visit = (path, credential = node.root) =>
-  open(path, {
-    url,
-    prepare: async (page) =>
-      void (await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential)),
-  });
+const visit = (path, credential = node.root) => openTab(url, path, { credential });
 
 /**
  * @param {string} runId

@@ -11,6 +11,7 @@ import {
   api,
   applied,
   call,
+  closePage,
   closePages,
   cluster,
   message,
@@ -47,17 +48,16 @@ const textOf = async (page) =>
  * @param {Page[]} pages
  */
 async function equalReloads(pages) {
-  const reloaded = await session.newPage();
   for (const page of pages) {
-    await reloaded.goto(page.url());
+    const { page: reloaded } = await open("", { url: page.url() });
     await reloaded.locator(".age[data-age=live], .problem").waitFor();
     let texts = ["", ""];
     await until("equal pages", async () => {
       texts = await Promise.all([textOf(page), textOf(reloaded)]);
       return texts[0] === texts[1];
     }).catch(() => assert.equal(texts[0], texts[1]));
+    await closePage(reloaded);
   }
-  await reloaded.close();
 }
 
 /**

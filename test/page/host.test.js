@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
-import { startCluster } from "../../js/tests/stage.js";
-import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } from "./stage.js";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { accessible, closeBrowser, closePages, darkAndNarrow, openTab } from "./browser.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 /** @typedef {import("../../js/index.js").ServeContext} Context */
 
 // With one node, each read has all writes.
-const node = await startCluster({ secure: true, single: true, binary: cluster.binary });
+const node = await startCluster({ secure: true, single: true });
 const [url] = node.urls;
 const host = runlog(url, {
   access: node.root,
@@ -30,7 +30,7 @@ after(async () => {
   await host.close();
   await serving;
   await node.stop();
-  await stop();
+  await closeBrowser();
 });
 afterEach(closePages);
 
@@ -78,16 +78,9 @@ const ended = (runId) => until(`the end of ${runId}`, async () => (await api(`/v
 /**
  * @param {string} path
  * @param {string} [credential]
- * @param {(page: Page) => Promise<unknown>} [more]
+ * @param {(page: Page) => Promise<unknown>} [prepare]
  */
-const visit = (path, credential = node.root, more) =>
-  open(path, {
-    url,
-    async prepare(page) {
-      await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential);
-      await more?.(page);
-    },
-  });
+const visit = (path, credential = node.root, prepare) => openTab(url, path, { credential, prepare });
 
 /**
  * @param {Page} page

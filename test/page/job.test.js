@@ -1,12 +1,24 @@
 // @ts-check
 // A job in the web UI: its input and result, what was sent to its model, and the tokens of its children.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
+import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
 import { fetchFor } from "../../js/models.js";
-import { accessible, applied, cluster, darkAndNarrow, open, post, stop, Writer } from "./stage.js";
+import {
+  accessible,
+  applied,
+  closePage,
+  closePages,
+  cluster,
+  darkAndNarrow,
+  open,
+  post,
+  stop,
+  Writer,
+} from "./stage.js";
 
 after(stop);
+afterEach(closePages);
 
 test("a job shows its input, its result, the instructions of its model, and the tokens of its children", async () => {
   const agent = "accounting-for-the-northern-branches-of-the-company";
@@ -97,7 +109,7 @@ test("the steps of a job have the whole page until it has a message", async (t) 
 
   const phone = await open("/ui/runs/stock", { prepare: darkAndNarrow });
   await phone.page.getByRole("tab", { name: "Steps", selected: true }).waitFor();
-  await phone.page.close();
+  await closePage(phone.page);
 
   speak();
   await page.getByRole("log").getByText("There are three.").waitFor();
@@ -117,7 +129,7 @@ async function panelShare(path, text) {
   await page.getByText(text).first().waitFor();
   const share = await page.locator(".panel").evaluate((panel) => panel.clientWidth / innerWidth);
   assert.deepEqual(errors, []);
-  await page.close();
+  await closePage(page);
   return share;
 }
 

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { startCluster } from "../../js/tests/stage.js";
-import { cluster, open, stop } from "./stage.js";
+import { provideBinary, startCluster, until } from "../../js/tests/stage.js";
+import { closeBrowser, openTab } from "./browser.js";
 
 const script = join(import.meta.dirname, "../../scripts/old-binary.sh");
 const held = await startCluster({ single: true, binary: execFileSync(script, ["last"], { encoding: "utf8" }).trim() });
-after(() => Promise.all([held.stop(), stop()]));
+after(() => Promise.all([held.stop(), closeBrowser()]));
 
 /**
  * @param {string} path
@@ -30,13 +30,9 @@ test("the web UI reads, follows and writes while new nodes hold the level of the
     { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts } },
   ]);
   await request("/v1/runs", { runId: "job", agent: "billing", input: {}, metadata: { plan: "pro" } });
-  await held.replace(1, cluster.binary, ["--hold-level"]);
+  await held.replace(1, provideBinary(), ["--hold-level"]);
 
-  const { page: other } = await open("/ui/cluster");
-  await other.getByRole("cell", { name: /^leader/ }).waitFor();
-  assert.equal(await other.getByText("holds the level").count(), 0);
-
-  const { page, url, errors } = await open("/ui/cluster", { url: held.urls[0] });
+  const { page, url, errors } = await openTab(held.urls[0], "/ui/cluster");
   const visit = (/** @type {string} */ path) => page.goto(`${url}/ui/${path}`);
   await page.getByRole("cell", { name: /^leader, holds the level/ }).waitFor();
   await visit("interrupts");
@@ -62,4 +58,10 @@ test("the web UI reads, follows and writes while new nodes hold the level of the
   await page.getByRole("heading", { name: "A new title" }).waitFor();
 
   assert.deepEqual([errors, (await request("/v1/access")).level], [[], level]);
+
+  await held.replace(1, provideBinary(), []);
+  await until("the next level", async () => (await request("/v1/access")).level > level);
+  await visit("cluster");
+  await page.getByRole("cell", { name: /^leader/ }).waitFor();
+  assert.equal(await page.getByText("holds the level").count(), 0);
 });

@@ -1,10 +1,19 @@
 // @ts-check
 // The manual that a node serves: its search, its lists of pages and sections, its code and its diagrams.
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { accessible, darkAndNarrow, open, stop, until } from "./stage.js";
+import { after, afterEach, test } from "node:test";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { accessible, closeBrowser, closePages, darkAndNarrow, openTab } from "./browser.js";
 
-after(stop);
+const node = await startCluster({ single: true });
+after(() => Promise.all([closeBrowser(), node.stop()]));
+afterEach(closePages);
+
+/**
+ * @param {string} path
+ * @param {import("./browser.js").TabOptions} [options]
+ */
+const open = (path, options) => openTab(node.urls[0], path, options);
 
 /**
  * Presses Tab until an element has the focus.

@@ -10,6 +10,7 @@ import {
   api,
   applied,
   call,
+  closePage,
   closePages,
   darkAndNarrow,
   download,
@@ -237,7 +238,7 @@ async function checkRunPages(thread) {
       if (runId === wanted.runs[0])
         assert.equal(text.includes("With that result, the call has succeeded."), wanted.outcome === "succeeded");
       assert.deepEqual(errors, []);
-      await page.close();
+      await closePage(page);
     }
   }
 }

@@ -301,7 +301,7 @@ test("the copied command prints what the web UI shows", async () => {
 });
 
 test("a secure node gets the key or ticket that somebody enters", async (t) => {
-  const secure = await startCluster({ secure: true, binary: cluster.binary });
+  const secure = await startCluster({ secure: true, single: true });
   const url = secure.urls[0];
   const key = secure.root;
   t.after(secure.stop);

@@ -1,38 +1,15 @@
 // @ts-check
 // What the tests of the web UI need: a cluster, a browser, and runs to look at.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import axe from "axe-core";
-import { chromium } from "playwright-core";
 import { startCluster, until } from "../../js/tests/stage.js";
-import { launchOptions } from "../browser/chromium.mjs";
+import { closeBrowser, openTab } from "./browser.js";
 
 export { until };
+export { accessible, closePage, closePages, darkAndNarrow, download, newSession, session } from "./browser.js";
 export const cluster = await startCluster({ archive: true });
-const browser = await chromium.launch(launchOptions);
-
-/**
- * A session waits for three minutes, like `until`. It has no motion, because a colour that is changing has no defined
- * contrast. It has six connections to each node.
- */
-export async function newSession() {
-  const context = await browser.newContext({
-    viewport: { width: 1280, height: 800 },
-    reducedMotion: "reduce",
-    ignoreHTTPSErrors: true,
-  });
-  context.setDefaultTimeout(180_000);
-  return context;
-}
-
-/** Most pages share this session, so that they share its cache. */
-export const session = await newSession();
-
-/** Closes the pages of a test. */
-export const closePages = () => Promise.all(session.pages().map((page) => page.close()));
 
 export async function stop() {
-  await browser.close();
+  await closeBrowser();
   await cluster.stop();
 }
 
@@ -152,70 +129,11 @@ export const result = (id, content) => ({
 });
 
 /**
- * Gives a page the dark colours and the width of a phone.
- * @param {import("playwright-core").Page} page
- */
-export async function darkAndNarrow(page) {
-  await page.emulateMedia({ colorScheme: "dark" });
-  await page.setViewportSize({ width: 390, height: 844 });
-}
-
-/**
- * Opens a page of a node. errors has what must not be there: errors of scripts, and requests to others.
+ * Opens a page of a node.
  * @param {string} path
- * @param {{node?: number, url?: string, context?: typeof session, prepare?: (page: import("playwright-core").Page) => Promise<void>}} [options]
+ * @param {import("./browser.js").TabOptions & {node?: number, url?: string}} [options]
  */
-export async function open(path, { node = 0, url = cluster.urls[node], context = session, prepare } = {}) {
-  const page = await context.newPage();
-  /** @type {string[]} */
-  const errors = [];
-  const requests = /** @type {string[]} */ ([]);
-  page.on("pageerror", (e) => errors.push(String(e)));
-  page.on(
-    "console",
-    (m) => m.type() === "error" && !/ERR_|Failed to load resource/.test(m.text()) && errors.push(m.text()),
-  );
-  page.on("request", (r) => {
-    requests.push(r.url());
-    if (!r.url().startsWith(url)) errors.push(`request to ${r.url()}`);
-  });
-  await prepare?.(page);
-  await page.goto(url + path);
-  return { page, url, errors, requests };
-}
-
-/**
- * Checks that axe finds nothing serious, and that the page does not scroll sideways.
- * @param {import("playwright-core").Page} page
- */
-export async function accessible(page) {
-  if (await page.evaluate(() => !("axe" in globalThis))) await page.evaluate(axe.source);
-  const { violations } = await page.evaluate(() =>
-    /** @type {any} */ (globalThis).axe.run({ resultTypes: ["violations"] }),
-  );
-  const serious = violations.filter((/** @type {any} */ v) => /serious|critical/.test(v.impact));
-  assert.deepEqual(
-    serious.map((/** @type {any} */ v) => `${page.url()} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`),
-    [],
-  );
-  assert.equal(
-    await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth),
-    0,
-    `${page.url()} scrolls sideways`,
-  );
-}
-
-/**
- * Clicks "Download as Markdown", and returns the file.
- * @param {import("playwright-core").Page} page
- */
-export async function download(page) {
-  const [file] = await Promise.all([
-    page.waitForEvent("download"),
-    page.getByRole("button", { name: "Download as Markdown" }).click(),
-  ]);
-  return { name: file.suggestedFilename(), text: readFileSync(await file.path(), "utf8") };
-}
+export const open = (path, { node = 0, url = cluster.urls[node], ...options } = {}) => openTab(url, path, options);
 
 /**
  * What a run's page shows.
