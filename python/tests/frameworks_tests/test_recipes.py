@@ -192,7 +192,7 @@ async def test_a_long_chat_has_the_window_of_the_plain_framework(chat: Chat, nam
 async def test_the_program_survives_a_kill(chat: Chat, name: str) -> None:
     chat.script(faults=[None, HANG])
     run_id = await chat.stage.ask("soil")
-    process = chat.start(f"import runpy; runpy.run_module('{name}_agent', run_name='__main__')")
+    process = chat.start(f"import runpy; runpy.run_module('{name}_agent', run_name='__main__', alter_sys=True)")
     await until(lambda: len(chat.requests()) == 2 or process.poll() is not None)
     process.kill()
     process.wait()
@@ -333,7 +333,7 @@ async def test_the_recipe_of_the_last_release_runs_and_its_chat_continues(
     chat.script([CHARGE | {"id": "old"}])
     process = chat.start(
         f"import runpy, sys\nsys.path.insert(0, {str(tmp_path / 'examples/recipes')!r})\n"
-        f"runpy.run_module('{name}_agent', run_name='__main__')"
+        f"runpy.run_module('{name}_agent', run_name='__main__', alter_sys=True)"
     )
 
     async def status_after(input: Any) -> str:
