@@ -7,11 +7,12 @@ can pause for an approval.
 import copy
 from typing import Any, NamedTuple
 
-from agents import FunctionTool, Usage
+from agents import FunctionTool, RunResultStreaming, Usage
 from agents.tool_context import ToolContext
 
 from .._api_types import JsonObject
 from .._step import Attempt
+from ._agent_subclass import ORIGINAL
 from ._private_api import (
     agent_of_tool,
     custom_data,
@@ -110,6 +111,9 @@ class ToolCallState:
         if format := format_of(output, json_output):
             attempt.result_metadata = (attempt.result_metadata or {}) | format
         if paused := self._paused_agent():
+            if isinstance(paused, RunResultStreaming):
+                # A streamed result still names the durable copy. The SDK stores only a state with the user's agents.
+                paused.current_agent = getattr(paused.current_agent, ORIGINAL, paused.current_agent)
             details["paused"] = dump_state(paused.to_state())
         return details
 
