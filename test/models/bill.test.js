@@ -1,5 +1,5 @@
 // A provider keeps its own bill. For random chats on each path, runlog's cost equals that bill, or says that it is
-// incomplete. Without a Stop or a fault that may have been billed, it is complete.
+// incomplete. Without a Stop or a fault that may have been billed, it is complete if the provider is known.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -132,6 +132,12 @@ async function play(path, api, trouble, seed) {
   return { runId, status, error, bill, cost: cost?.own ?? { usd: 0, complete: true } };
 }
 
+/** Providers count cached tokens differently. So these tokens, and only these, have no price without a provider. */
+function assertComplete({ complete, gaps }, path, api, facts) {
+  if (complete || !path.omitsProvider?.includes(api)) return assert.equal(complete, true, facts);
+  assert.deepEqual(new Set(gaps.map(({ detail }) => detail)), new Set(["cachedTokensOfUnknownProvider"]), facts);
+}
+
 for (const [pathIndex, [name, path]] of Object.entries(paths).entries()) {
   describe(name, { concurrency: true }, () => {
     for (const [apiIndex, api] of Object.keys(reports).entries()) {
@@ -144,7 +150,7 @@ for (const [pathIndex, [name, path]] of Object.entries(paths).entries()) {
           const calls = records.map(({ event }) => event.event).filter(({ modelCall }) => modelCall);
           const facts = JSON.stringify({ seed, trouble, status, error, bill, cost, calls });
           if (trouble === "none") assert.equal(status, "completed", facts);
-          if (trouble === "none" || trouble === "HTTP error") assert.equal(cost.complete, true, facts);
+          if (trouble === "none" || trouble === "HTTP error") assertComplete(cost, path, api, facts);
           if (cost.complete) assert.ok(Math.abs(cost.usd - bill) < 1e-5, facts);
           else assert.ok(cost.gaps.length > 0, facts);
         }

@@ -56,7 +56,10 @@ const tanStackSettings = ({ api, tier, lifetime }) => ({
     : { modelOptions: api === "gemini" ? {} : { service_tier: tier } }),
 });
 
-/** `hides` names what a library does not pass on, for some APIs. The provider then does not use it. */
+/**
+ * `hides` names what a library does not pass on, for some APIs. The provider then does not use it. `omitsProvider` has
+ * the APIs whose chunks do not name their provider.
+ */
 export const paths = {
   fetchFor: {
     async agent(run, setup) {
@@ -118,5 +121,6 @@ export const paths = {
         threadId,
       }),
     hides: { openai: ["tier"], responses: ["tier"], anthropic: ["model", "writes"], gemini: ["model"] },
+    omitsProvider: ["anthropic", "gemini"], // their adapters need TanStack AI 0.58
   },
 };
