@@ -25,7 +25,7 @@ echo {} >package.json
 
 (
 	PATH=$system
-	npm install --silent --no-audit --no-fund --ignore-scripts --save-dev "$DIST"/runlog-client-*.tgz vitest@4.1.12 vite@7.3.1
+	npm install --silent --no-audit --no-fund --ignore-scripts --save-dev "$DIST"/runlog-client-*.tgz vitest@5.1.2 vite@8.4.6
 	npm install --silent --no-audit --no-fund --ignore-scripts --save-optional "$DIST"/runlog-cli-*.tgz
 	node_modules/.bin/runlog version
 	node --test bakery.test.mjs
