@@ -4,10 +4,12 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, afterEach, test } from "node:test";
 import { promisify } from "node:util";
+import { elapse, pollMs, useFalseClock } from "./clock.js";
 import { api, applied, closePages, cluster, darkAndNarrow, message, open, post, stop, until, Writer } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
+await useFalseClock();
 
 /**
  * Writes a turn of a chat.
@@ -69,9 +71,9 @@ test("a value of metadata needs its name", async () => {
 });
 
 test("a key with curly quotes is not sent", async () => {
-  const prepare = async (/** @type {import("playwright-core").Page} */ page) =>
-    void (await page.route("**/v1/**", (route) => route.fulfill({ status: 401, json: {} })));
-  const { page } = await open("/ui/", { prepare });
+  const { page } = await open("/ui/", {
+    intercept: (page) => page.route("**/v1/**", (route) => route.fulfill({ status: 401, json: {} })),
+  });
   const key = page.getByLabel("Key or ticket");
   await key.fill("“secret”");
   await page.getByRole("button", { name: "Sign in" }).click();
@@ -123,9 +125,12 @@ test("the agents keep their places under the pointer", async () => {
   const place = await pause.boundingBox();
   await post("/v1/runs/job-b/cancel", {});
   await job("a");
+  await applied();
+  await elapse(pollMs.agents);
   await page.locator("tr[data-agent=a]").waitFor();
   assert.deepEqual(await pause.boundingBox(), place);
   await page.mouse.move(0, 0);
+  await elapse(pollMs.agents);
   await until("the node's order", async () => (await order()) === "a,c");
 });
 

@@ -37,10 +37,18 @@ export async function darkAndNarrow(page) {
 
 /**
  * The empty tabs of `session`. A used tab has the modules of the web UI in its memory, so it loads a page with a third of
- * the CPU time that a new tab needs.
- * @type {Page[]}
+ * the CPU time that a new tab needs. Each has the node whose modules it has.
+ * @type {Map<Page, string>}
  */
-const spareTabs = [];
+const spareTabs = new Map();
+
+/** @param {string} origin */
+function takeSpareTab(origin) {
+  const tabs = [...spareTabs.keys()];
+  const tab = tabs.find((tab) => spareTabs.get(tab) === origin) ?? tabs[0];
+  spareTabs.delete(tab);
+  return tab ?? session.newPage();
+}
 
 /**
  * The open pages whose tabs can be used again, each with the script that sets its credential.
@@ -53,7 +61,16 @@ const reusable = new Map();
  * @property {BrowserContext} [context]
  * @property {string} [credential] the key or ticket with which the user has signed in
  * @property {(page: Page) => Promise<unknown>} [prepare] runs before the page loads
+ * @property {(page: Page) => Promise<unknown>} [intercept] adds routes before the page's first request to the API. A route
+ *   turns the browser's cache off, so it comes after the modules
  */
+
+/** Runs in the browser. Each `fetch` waits for a call of `releaseRequests`. */
+function holdRequests() {
+  const { fetch } = globalThis;
+  const released = new Promise((releaseRequests) => void Object.assign(globalThis, { releaseRequests }));
+  globalThis.fetch = (...request) => released.then(() => fetch(...request));
+}
 
 /**
  * Opens a page. errors has what must not be there: errors of scripts, and requests to others.
@@ -61,8 +78,10 @@ const reusable = new Map();
  * @param {string} path
  * @param {TabOptions} [options]
  */
-export async function openTab(url, path, { context = session, credential, prepare } = {}) {
-  const page = (context === session && spareTabs.pop()) || (await context.newPage());
+export async function openTab(url, path, { context = session, credential, prepare, intercept } = {}) {
+  // Another `prepare` can make changes that `emptyTab` does not undo, such as a time zone.
+  const isReusable = context === session && (!prepare || prepare === darkAndNarrow);
+  const page = await (isReusable ? takeSpareTab(new URL(url).origin) : context.newPage());
   /** @type {string[]} */
   const errors = [];
   const requests = /** @type {string[]} */ ([]);
@@ -78,10 +97,11 @@ export async function openTab(url, path, { context = session, credential, prepar
   const signIn = credential
     ? await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential)
     : undefined;
-  // Another `prepare` can make changes that `emptyTab` does not undo, such as a time zone.
-  if (context === session && (!prepare || prepare === darkAndNarrow)) reusable.set(page, signIn);
+  if (isReusable) reusable.set(page, signIn);
   await prepare?.(page);
-  await page.goto(url + path);
+  const hold = intercept && (await page.addInitScript(holdRequests));
+  await page.goto(url + path).finally(() => hold?.dispose());
+  if (intercept) await intercept(page).then(() => page.evaluate("releaseRequests()"));
   return { page, url, errors, requests };
 }
 
@@ -111,8 +131,9 @@ async function emptyTab(page) {
 export async function closePage(page) {
   try {
     if (!reusable.has(page)) return await page.close();
+    const { origin } = new URL(page.url());
     await emptyTab(page);
-    spareTabs.push(page);
+    spareTabs.set(page, origin);
   } catch {
     await page.close(); // the page has navigated by itself meanwhile
   } finally {
@@ -121,7 +142,7 @@ export async function closePage(page) {
 }
 
 /** The pages of `session` that tests have open. */
-export const openPages = () => session.pages().filter((page) => !spareTabs.includes(page));
+export const openPages = () => session.pages().filter((page) => !spareTabs.has(page));
 
 /** Ends the pages of a test. */
 export const closePages = () => Promise.all(openPages().map(closePage));

@@ -2,6 +2,7 @@
 // The labels of tool calls, and the card for several calls.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
+import { elapse, pollMs, useFalseClock } from "./clock.js";
 import {
   accessible,
   api,
@@ -22,6 +23,7 @@ import {
 
 after(stop);
 afterEach(closePages);
+await useFalseClock();
 
 /**
  * Waits until the calls of a page have these labels, by id. Times are left out.
@@ -104,6 +106,8 @@ test("a thread labels each call by what has happened to it", async () => {
     { holder: "host-a", agent: "cashier", leaseMs: 600_000 },
     { "Idempotency-Key": "cashier" },
   );
+  await applied();
+  await elapse(pollMs.thread);
   await labelled(page, { ...before, pay: "running", mail: "denied" });
   await new Writer("paying", epoch).add(
     { ...result("mail", '{"status":"denied"}'), metadata: { denied: true } },

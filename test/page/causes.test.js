@@ -103,7 +103,7 @@ test("the causes say what is hidden, and which counts are lower bounds", async (
     },
   ];
   const { page } = await open("/ui/stats", {
-    async prepare(page) {
+    async intercept(page) {
       await changeStats(page, (stats, by) => {
         if (by !== "cause") return { json: stats };
         const groups = [{ ...subtotal(5, 5, 5), value: "agent_failed", messages: pages.shift(), hiddenRuns: 5 }];
@@ -119,7 +119,7 @@ test("a cause counts the runs whose messages and steps it does not list", async 
   const top = [..."abcd"].map((text, i) => ({ text, runs: 5 - i }));
   const group = { ...subtotal(15, 15, 5), value: "agent_failed", messages: { top, otherRuns: 1 }, steps: { top } };
   const { page } = await open("/ui/stats", {
-    prepare: async (page) => void (await changeStats(page, (stats) => ({ json: { ...stats, groups: [group] } }))),
+    intercept: (page) => changeStats(page, (stats) => ({ json: { ...stats, groups: [group] } })),
   });
   await page.locator("[data-cause]").waitFor();
   assert.deepEqual(await texts(page.locator("[data-cause] ul")), [

@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
+import { elapse, pollMs, useFalseClock } from "./clock.js";
 import { accessible, api, applied, closePages, cluster, darkAndNarrow, open, post, stop, until } from "./stage.js";
 
 after(stop);
 afterEach(closePages);
+await useFalseClock();
 
 /**
  * Returns the next run of an agent.
@@ -42,6 +44,8 @@ test("a run shows its timeout and its deferred children, and a retry after their
       { key: "refund", agent: "refunds", defer: { on: ["cancelled", "lost"] } },
     ],
   });
+  await applied();
+  await elapse(pollMs.run);
   await page.getByText(/^Timeout 2 h, .* left$/).waitFor();
   await page.locator(`[data-child-run-id="${refund.runId}"]`, { hasText: /waits for its caller\s*deferred/ }).waitFor();
   await accessible(page);

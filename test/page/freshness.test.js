@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
 import { kill } from "../../js/tests/stage.js";
+import { elapse, elapseUntilShown, installClock, pollMs, useFalseClock } from "./clock.js";
 import {
   accessible,
   api,
@@ -29,6 +30,13 @@ import {
 
 after(stop);
 afterEach(closePages);
+await useFalseClock();
+
+/**
+ * Lets the pages of the first node load what was written.
+ * @param {number} ms
+ */
+const nextPoll = (ms) => applied().then(() => elapse(ms));
 
 /** @param {Page} page */
 const live = (page) => page.locator(".age[data-age=live]").waitFor();
@@ -113,6 +121,8 @@ test("the tool of a killed host does not run", async (t) => {
   const [run, thread, list] = pages;
   for (const page of [run, thread]) await page.locator(".tool[data-status=running]").waitFor();
   await kill(host);
+  await until("the end of the lease", async () => (await api("/v1/runs/killed")).lease.state === "lapsed");
+  await elapse(pollMs.list);
   for (const page of [run, thread]) await page.locator(".tool").getByText("without a result").waitFor();
   await list.getByText("its host is silent").waitFor();
   for (const page of pages) await page.locator(".pill").getByText("has no host").first().waitFor();
@@ -135,7 +145,7 @@ test("the first drawing of a run says what it waits for", async () => {
   await post("/v1/runs", { runId: "awaits", agent: "absent", keepWaiting: true });
   await applied();
   const { page } = await open("/ui/runs/awaits", {
-    async prepare(page) {
+    async intercept(page) {
       let loads = 0;
       await page.route("**/v1/runs/awaits", (route) => (loads++ === 0 ? route.continue() : undefined));
     },
@@ -149,6 +159,7 @@ test("the page of a completed run gets the result that a later run gives its cal
   const [page] = await openAll(["/ui/runs/asks-browser"]);
   const second = await Writer.create("answers", { threadId: "browser-chat", parentRunId: "asks-browser" });
   await second.add(result("c", "Oslo"), { type: "RUN_FINISHED" });
+  await nextPoll(pollMs.run);
   await page.locator(".tool[data-status=succeeded]").waitFor();
 });
 
@@ -162,6 +173,7 @@ test("each page of a frozen node says that it is stale, and catches up", async (
   // The streams of all these pages would need more than the six connections of one session.
   const second = await newSession();
   t.after(() => second.close());
+  await installClock(second);
   const paths = ["runs?prefix=frozen", "threads?prefix=frozen", "interrupts?prefix=frozen", "runs/frozen-2"];
   const pages = [];
   for (const [i, path] of [...paths, "threads/frozen-chat", "agents", "cluster"].entries()) {
@@ -174,15 +186,14 @@ test("each page of a frozen node says that it is stale, and catches up", async (
   process.kill(pid, "SIGSTOP");
   t.after(() => process.kill(pid, "SIGCONT"));
   await agents.getByRole("button", { name: "Pause frozen-agent" }).click();
-  const unknownOutcome = agents.getByText("It is not known whether your change was made.").waitFor();
+  await elapseUntilShown(agents.getByText("It is not known whether your change was made."));
   const events = [...message("m", "said meanwhile"), { type: "RUN_FINISHED", outcome: asks("Pay meanwhile?") }];
   const headers = { "Run-Epoch": String(run.epoch) };
   assert.ok((await fetch(`${other}${run.path}/events`, { method: "POST", body: JSON.stringify(events), headers })).ok);
   for (const page of pages) {
-    await staleWarning(page).getByText("The node does not respond.").waitFor();
+    await elapseUntilShown(staleWarning(page).getByText("The node does not respond."));
     assert.match(await page.locator(".age").innerText(), /^stale, \d+ (s|min) old$/);
   }
-  await unknownOutcome;
   await clusterPage.getByRole("heading", { name: "This node does not respond. It was ready at" }).waitFor();
   await accessible(clusterPage);
   await picture(agents, "frozen-agents");
@@ -224,11 +235,11 @@ test("each page repeats its first requests", async () => {
     agents: "Schedules",
     cluster: "This node is ready",
   };
-  const check = async (/** @type {[string, string]} */ [path, text], /** @type {number} */ i) => {
+  for (const [path, text] of Object.entries(pages)) {
     // The first request of each kind fails.
     const failed = new Set();
-    const prepare = async (/** @type {Page} */ page) =>
-      void (await page.route("**/v1/**", (route) => {
+    const intercept = (/** @type {Page} */ page) =>
+      page.route("**/v1/**", (route) => {
         const kind = route
           .request()
           .url()
@@ -236,14 +247,13 @@ test("each page repeats its first requests", async () => {
         if (failed.has(kind)) return route.continue();
         failed.add(kind);
         return route.abort();
-      }));
-    const { page, errors } = await open(`/ui/${path}`, { node: i % 3, prepare });
+      });
+    const { page, errors } = await open(`/ui/${path}`, { intercept });
     await page.getByText(text).first().waitFor();
     await page.locator(".age:is([data-age=live], [data-age=snapshot])").waitFor();
     assert.deepEqual(errors, []);
-    await page.close();
-  };
-  await Promise.all(Object.entries(pages).map(check));
+    await closePage(page);
+  }
 });
 
 test("a run is stale while one of its smaller loads fails, and no message stays", async () => {
@@ -251,7 +261,7 @@ test("a run is stale while one of its smaller loads fails, and no message stays"
   await applied();
   for (const part of ["runs/parts/steps", "runs/parts/usage", "threads/parts-chat?*"]) {
     const { page, errors } = await open("/ui/runs/parts", {
-      prepare: async (page) => void (await page.route(`**/v1/${part}`, (route) => route.abort())),
+      intercept: (page) => page.route(`**/v1/${part}`, (route) => route.abort()),
     });
     await page.getByText("reply of parts").waitFor();
     await staleWarning(page).getByText("The node does not respond.").waitFor();
@@ -259,30 +269,30 @@ test("a run is stale while one of its smaller loads fails, and no message stays"
     await live(page);
     assert.equal(await page.getByText("does not respond").count(), 0);
     assert.deepEqual(errors, []);
-    await page.close();
+    await closePage(page);
   }
 });
 
 test("a slow request is not cut off while the node responds", async () => {
-  const { page, url, requests } = await open("/ui/search");
-  const checks = () => requests.filter((request) => request.includes("/v1/access?")).length;
-  await page.route("**/v1/stats?*", async (route) => {
-    // Five checks of the node take longer than a silent node may.
-    const before = checks();
-    await until("five checks", () => checks() > before + 5);
-    await route.continue();
+  const held = /** @type {import("playwright-core").Route[]} */ ([]);
+  let isSlow = true;
+  const { page, requests } = await open("/ui/stats", {
+    intercept: (page) => page.route("**/v1/stats?*", (route) => (isSlow ? held.push(route) : route.continue())),
   });
-  await page.goto(`${url}/ui/stats`);
+  const checks = () => requests.filter((request) => request.includes("/v1/access?")).length;
+  await until("both requests", () => held.length >= 2);
+  // Five checks of the node take longer than a silent node may.
+  const before = checks();
+  await until("five checks", () => elapse(pollMs.node).then(() => checks() > before + 5));
+  isSlow = false;
+  await Promise.all(held.map((route) => route.continue()));
   await page.getByRole("heading", { name: "Who uses most" }).waitFor();
   assert.equal(requests.filter((request) => request.includes("/v1/stats")).length, 2);
 });
 
-test("a page that follows no changes shows its age", async (t) => {
-  const context = await newSession(); // all pages of a session share its clock
-  t.after(() => context.close());
-  await context.clock.install();
+test("a page that follows no changes shows its age", async () => {
   for (const path of ["/ui/stats", "/ui/search?q=reply"]) {
-    const { page } = await open(path, { context });
+    const { page } = await open(path);
     await page.locator(".age").getByText("loaded just now").waitFor();
     await page.clock.fastForward("03:10");
     await page.locator(".age").getByText("loaded 3 min ago").waitFor();
@@ -307,6 +317,7 @@ test("a deleted turn leaves a note, and a deleted run or thread goes", async () 
   await thread.getByText("reply of gone-2").waitFor();
 
   await remove("/v1/runs/gone-2");
+  await nextPoll(pollMs.run);
   await run.getByRole("heading", { name: "Deleted" }).waitFor();
   await thread.locator("[data-deleted] + [data-message-id=u-gone-3]").waitFor();
   await runs.locator("[data-run-id=gone-2]").waitFor({ state: "detached" });
@@ -314,6 +325,7 @@ test("a deleted turn leaves a note, and a deleted run or thread goes", async () 
   await equalReloads(pages);
 
   await remove("/v1/threads/gone-chat");
+  await nextPoll(pollMs.thread);
   await thread.getByRole("heading", { name: "Not found" }).waitFor();
   await threads.getByText("No thread matches.").waitFor();
   await interrupts.getByText("There is no open interrupt.").waitFor();
@@ -334,6 +346,7 @@ test("the page of an ended run gets its retry and its new metadata", async () =>
   const [page] = await openAll(["/ui/runs/fails"]);
   await post("/v1/runs/fails/retry", {});
   await api("/v1/runs/fails", { method: "PATCH", body: '{"metadata":{"ticket":"T-7"}}' });
+  await nextPoll(pollMs.run);
   await page.getByRole("link", { name: "Retried as" }).waitFor();
   await page.getByText("T-7").waitFor();
   await equalReloads([page]);
@@ -354,7 +367,9 @@ test("a failed call says that its retry has succeeded", async () => {
     await until("the failure", async () => (await api("/v1/runs/pay")).ended);
     const [page] = await openAll(["/ui/runs/pay"]);
     await page.locator(".tool[data-status=failed]").waitFor();
-    await post("/v1/runs/pay/retry", {});
+    const retry = await post("/v1/runs/pay/retry", {});
+    await log.result(retry.runId);
+    await nextPoll(pollMs.run);
     await page.getByRole("log").getByRole("link", { name: "The call has succeeded in another run" }).waitFor();
     await equalReloads([page]);
   } finally {

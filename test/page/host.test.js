@@ -5,6 +5,7 @@ import { after, afterEach, test } from "node:test";
 import { runlog } from "../../js/index.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { accessible, closeBrowser, closePages, darkAndNarrow, openTab } from "./browser.js";
+import { elapse, pollMs, useFalseClock } from "./clock.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 /** @typedef {import("../../js/index.js").ServeContext} Context */
@@ -33,6 +34,7 @@ after(async () => {
   await closeBrowser();
 });
 afterEach(closePages);
+await useFalseClock();
 
 const markup = `<img src=x onerror="window.hacked=1">`;
 
@@ -78,9 +80,9 @@ const ended = (runId) => until(`the end of ${runId}`, async () => (await api(`/v
 /**
  * @param {string} path
  * @param {string} [credential]
- * @param {(page: Page) => Promise<unknown>} [prepare]
+ * @param {(page: Page) => Promise<unknown>} [intercept]
  */
-const visit = (path, credential = node.root, prepare) => openTab(url, path, { credential, prepare });
+const visit = (path, credential = node.root, intercept) => openTab(url, path, { credential, intercept });
 
 /**
  * @param {Page} page
@@ -470,6 +472,7 @@ test("only a credential with write gets the buttons of a restricted interrupt", 
   await question(page, "large").getByText('"order": "large').waitFor();
   await page.getByRole("button", { name: "Approve" }).click();
   await page.getByText("Created by manager").waitFor();
+  await elapse(pollMs.run);
   await customer.page.getByText("Approved by manager").waitFor();
 });
 

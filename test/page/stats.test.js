@@ -248,7 +248,7 @@ test("a page from a node without prices makes the cost incomplete", async () => 
   await fetch(`${cluster.urls[1]}/v1/runs?limit=1&consistency=linearizable`);
   const times = await pageEnds();
   const { page } = await open("/ui/stats?by=tenant&metadata.customer=globex", {
-    async prepare(page) {
+    async intercept(page) {
       await inPages(page, times, (url, pageNumber) => {
         if (pageNumber === 1) url.host = new URL(cluster.urls[1]).host;
       });
@@ -261,7 +261,7 @@ test("a page from a node without prices makes the cost incomplete", async () => 
 test("other filters stop the loading, and the page says if a node comes no further", async () => {
   const times = await pageEnds();
   const { page } = await open("/ui/stats?last=30d", {
-    prepare: async (page) => void (await inPages(page, times, (_, n) => (n === 1 ? new Promise(() => {}) : undefined))),
+    intercept: (page) => inPages(page, times, (_, n) => (n === 1 ? new Promise(() => {}) : undefined)),
   });
   await page.getByRole("status").getByText("The node is back at").waitFor();
   assert.equal(await page.locator(".age").textContent(), "");
@@ -279,7 +279,7 @@ test("of more than 10,000 groups, the smallest are summed up, and the others can
   const groups = (from) =>
     Array.from({ length: 6000 }, (_, i) => ({ value: `c-${from + i}`, ...subtotal(from + i < 1000 ? 1 : 2, 0, 50) }));
   const { page } = await open("/ui/stats?by=metadata.customer", {
-    async prepare(page) {
+    async intercept(page) {
       await inPages(page, times, (url, n) => {
         const json = { runs: {}, tools: [], usage: [], since: times[0], complete: n === 1, groups: groups(5000 * n) };
         if (url.searchParams.get("by") !== "cause") return { json };

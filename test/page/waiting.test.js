@@ -2,6 +2,7 @@
 // Runs that wait, in the web UI.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
+import { elapse, pollMs, useFalseClock } from "./clock.js";
 import {
   accessible,
   api,
@@ -18,6 +19,7 @@ import {
 
 after(stop);
 afterEach(closePages);
+await useFalseClock();
 
 const markup = "<img src=x onerror=alert(1)>";
 
@@ -85,6 +87,8 @@ test("the list and the page of a run say why it waits", async () => {
     await page.getByText(sentence).waitFor();
   }
   await claim("a&b");
+  await applied();
+  await elapse(pollMs.run);
   await page.locator(".bar .pill[data-status=running]").waitFor();
   assert.deepEqual(errors, []);
 });
