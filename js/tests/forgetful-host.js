@@ -112,7 +112,7 @@ void log.serve(
 for (let n = 0; n < runs; n++)
   await log.ask(
     { name: names[n % names.length], messages: [{ id: "q", role: "user", content: "Hello" }] },
-    { threadId: prefix + n },
+    { threadId: prefix + n, keepWaiting: true }, // otherwise a child without a host is lost after a minute
   );
 await until("all runs have ended", () => ended === runs);
 
