@@ -21,6 +21,7 @@ go_tests() {
   decision_tables
 }
 decision_tables() { list test/{answers,two-interrupts}.json; }
+sample_runs() { list internal/test 'projection/*testdata/*'; }
 web() { list gateway/ui gateway/internal/manual docs '*/README.md' README.md CHANGELOG.md; }
 
 js_engine() {
@@ -38,7 +39,7 @@ python_package() { list python .python-version ':!python/tests/*_tests/*'; }
 python_suite() { # suite
   server
   python_engine
-  list "python/tests/$1_tests" 'test/models/*' ':!test/models/*.test.js' ':!test/models/package*.json'
+  list "python/tests/$1_tests" 'test/models/*' ':!test/models/*.test.js' ':!test/models/package-lock.json'
   decision_tables
 }
 
@@ -52,21 +53,22 @@ node_suite() { # suite
 # listed prints the files that a step lists.
 listed() {
   case $1 in
-  lint) list .github .prettierrc.json python/tests/{adk,frameworks}_tests test/traces ;;
+  install | quickstart) ;;
+  lint) list .github .prettierrc.json python/tests/{adk,frameworks}_tests test/traces scripts/{check,inputs}.sh ;;
   tests) list '*.md' docs bench examples packaging proptest test/{arch,manual,mutation} LICENSE NOTICES.txt .dockerignore .git{attributes,ignore,-blame-ignore-revs} ;;
   race) go_tests ;;
-  gateway) go_tests && web && js_package && list python/{src,LICENSE} ;;
+  gateway) go_tests && web && js_package && list python/{src,LICENSE} LICENSE ;;
   go) go_tests && list test/{crash,faults,lasting,mistakes,host/agent} 'test/*.go' examples/{steps,supervisor} docs/openapi.json docs/howto/{cluster,secure}.md ;;
 
-  python) python_suite core && list docs/{howto,reference} python/README.md ;;
+  python) python_suite core && python_package && list docs/{howto,reference} ;;
   python-models) python_suite models && python_package && list docs/howto examples/recipes ;;
   langgraph) python_suite langgraph && list python/src/runlog/langgraph docs/{howto,reference} python/README.md examples/{chat-page,langgraph} ;;
   openai-agents) python_suite openai_agents && list python/src/runlog/openai_agents docs/howto ;;
   pydantic-ai) python_suite pydantic_ai && list python/src/runlog/pydantic_ai docs/howto ;;
 
-  host | export | durable) node_suite "$1" && list internal/test ;;
-  agui) node_suite agui && list internal/test projection/testdata docs/howto python/requirements ;;
-  js) node_suite js && js_package && decision_tables && list js/tests docs/{howto,reference,openapi.json} examples test/models/attachments.json ;;
+  host | export | durable) node_suite "$1" && sample_runs ;;
+  agui) node_suite agui && js_package && sample_runs && list docs/howto python/{check,environment,requirements} ;;
+  js) node_suite js && js_package && decision_tables && list js/tests README.md docs/{howto,reference,openapi.json} examples test/models/attachments.json ;;
   steps) node_suite steps && python_engine && list docs/openapi.json ;;
   stored) node_suite stored && js_package && python_package && list test/host/agent ;;
   tanstack) node_suite tanstack && js_package ;;

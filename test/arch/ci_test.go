@@ -137,6 +137,7 @@ func TestFilesSelectTheirSteps(t *testing.T) {
 	all := strings.Join(steps, " ")
 	for file, want := range map[string]string{
 		"Makefile":                               all,
+		"test/install":                           all,
 		"go.sum":                                 all,
 		"fsm/internal/rules/doc.go":              all,
 		"CONTRIBUTING.md":                        "",
@@ -144,10 +145,10 @@ func TestFilesSelectTheirSteps(t *testing.T) {
 		"test/page/freshness.test.js":            "page",
 		"js/tests/steps.test.js":                 "js",
 		"js/src/steps/scope.js":                  "gateway host agui export js steps stored durable tanstack page",
-		"js/src/ai-sdk/host/invoke.js":           "gateway js stored tanstack",
+		"js/src/ai-sdk/host/invoke.js":           "gateway agui js stored tanstack",
 		"gateway/ui/index.html":                  "gateway page",
 		"python/src/runlog/_run.py":              "gateway python python-models langgraph openai-agents pydantic-ai steps stored",
-		"python/src/runlog/langgraph/_invoke.py": "gateway python-models langgraph stored",
+		"python/src/runlog/langgraph/_invoke.py": "gateway python python-models langgraph stored",
 	} {
 		if got := strings.Join(selected[file], " "); got != want {
 			t.Errorf("%s selects %q, want %q", file, got, want)
