@@ -87,7 +87,9 @@ function* batchesOf(events) {
 /** @type {(cluster: Cluster, method: string, path: string, body?: object, epoch?: number) => Promise<any>} */
 async function send({ urls, fetch = globalThis.fetch, root }, method, path, body, epoch) {
   const headers = { ...(root && { Authorization: `Bearer ${root}` }), ...(epoch && { "Run-Epoch": String(epoch) }) };
-  const response = await fetch(urls[0] + path, { method, headers, body: JSON.stringify(body) });
+  const attempt = () => fetch(urls[0] + path, { method, headers, body: JSON.stringify(body) });
+  // A node closes a connection on which it gets no request in time, and a busy test can be that late.
+  const response = await attempt().catch(attempt);
   const text = await response.text();
   assert.ok(response.ok, `${method} ${path}: ${text}`);
   return JSON.parse(text || "{}");
