@@ -16,14 +16,10 @@ import (
 )
 
 // levelCheck matches a comparison with the level of a rule.
-var levelCheck = regexp.MustCompile(`(<|>=) (event\.Level\w+)`)
+var levelCheck = regexp.MustCompile(`(<|>=) (command\.Level\w+)`)
 
 // outsideApply has the files of fsm whose checks of the level do not run in Apply.
-var outsideApply = []string{
-	"fsm/internal/project/approval_review.go",
-	"fsm/internal/read/pack_writer.go",
-	"fsm/upkeep/label_index.go",
-}
+var outsideApply = []string{"fsm/upkeep/label_index.go"}
 
 // pinning selects the tests of fsm that pin old rules. None of them draws its cases.
 const pinning = "^(TestRecordedLogs|TestRareSituations|TestLimitsBelongToATenant|TestProgressClearsSuspicion|" +
@@ -68,7 +64,7 @@ func withLevelSwitches(t *testing.T) (sources map[string]string, checks []string
 			sources[file] += levelCheck.ReplaceAllStringFunc(line, func(comparison string) string {
 				check := fmt.Sprintf("%s:%d %s", path.Base(file), n+1, comparison)
 				checks = append(checks, check)
-				return levelCheck.ReplaceAllString(comparison, fmt.Sprintf("$1 (map[bool]event.Level{false: $2})[off(%q)]", check))
+				return levelCheck.ReplaceAllString(comparison, fmt.Sprintf("$1 zeroIfOff(%q, $2)", check))
 			})
 		}
 		return nil

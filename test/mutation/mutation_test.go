@@ -26,6 +26,13 @@ import "os"
 var switchedOff = os.Getenv("` + switchEnv + `")
 
 func off(mechanism string) bool { return mechanism == switchedOff }
+
+func zeroIfOff[T any](mechanism string, value T) (zero T) {
+	if off(mechanism) {
+		return zero
+	}
+	return value
+}
 `
 
 func TestMutationsAreCaught(t *testing.T) {
