@@ -108,7 +108,7 @@ func (m *machine) measureRunlog(ctx context.Context, data, system string, w work
 	case system == post:
 		return runChats(ctx, &postChats{nodes: nodes}, w.Chats, w.Duration, started.busy)
 	}
-	return runChats(ctx, &streamChats{postChats: postChats{nodes: nodes}}, w.Chats, w.Duration, started.busy)
+	return runChats(ctx, &streamChats{nodes: nodes}, w.Chats, w.Duration, started.busy)
 }
 
 // benchAppend runs `runlog bench append`.

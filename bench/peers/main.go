@@ -170,7 +170,7 @@ func measureAll(ctx context.Context, o options, r *results) error {
 		if err != nil {
 			return err
 		}
-		if err := r.add(point{System: system, workload: workload{Duration: o.duration, Search: true}, MostChats: most}); err != nil {
+		if err := r.add(point{System: system, Duration: o.duration, Search: true, MostChats: most}); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,7 @@ const readPath = "/v1/runs/read/events"
 
 // newTailReads creates the run.
 func newTailReads(ctx context.Context, nodes [3]string) (s *tailReads, err error) {
-	s = &tailReads{postChats: postChats{nodes: nodes}}
+	s = &tailReads{nodes: nodes}
 	if s.conn, err = s.dial(ctx, 0); err != nil {
 		return nil, err
 	}

@@ -91,7 +91,7 @@ func latency(p point) string {
 // render returns the table as Markdown, or "" if none of the points belongs into it.
 func (t *table) render(points []point) string {
 	var rows []workload
-	var notes string
+	var notes strings.Builder
 	for _, p := range points {
 		if p.table() != t {
 			continue
@@ -100,7 +100,7 @@ func (t *table) render(points []point) string {
 			rows = append(rows, p.workload)
 		}
 		if p.Errors > 0 {
-			notes += fmt.Sprintf("\n%s with %s had %d errors.\n", p.System, p.workload, p.Errors)
+			fmt.Fprintf(&notes, "\n%s with %s had %d errors.\n", p.System, p.workload, p.Errors)
 		}
 	}
 	if len(rows) == 0 {
@@ -113,11 +113,12 @@ func (t *table) render(points []point) string {
 	for _, r := range t.ratios {
 		headings = append(headings, r.heading)
 	}
-	text := line(headings) + strings.Repeat("|---", len(headings)) + "|\n"
+	var text strings.Builder
+	text.WriteString(line(headings) + strings.Repeat("|---", len(headings)) + "|\n")
 	for _, w := range rows {
-		text += line(t.row(points, w))
+		text.WriteString(line(t.row(points, w)))
 	}
-	return text + notes
+	return text.String() + notes.String()
 }
 
 func line(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

@@ -48,6 +48,6 @@ func run(ctx context.Context, args []string) error {
 func serve(ctx context.Context, c *client.Client, m model) error {
 	term, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	host := steps.Host{Agent: agentName, LeaseMs: 3000, Config: steps.Config{Drain: term.Done()}}
+	host := steps.Host{Agent: agentName, LeaseMs: 3000, Drain: term.Done()}
 	return host.Serve(ctx, c, func(ctx context.Context, run event.Run) error { return chat(ctx, run, m) })
 }

@@ -18,7 +18,7 @@ type object = map[string]any
 // talk makes a run of each message or decision of the user, and shows its reply.
 func talk(ctx context.Context, c *client.Client, id event.ThreadID, in io.Reader, out io.Writer) error {
 	for lines := bufio.NewScanner(in); ; {
-		thread, err := c.Thread(ctx, id, client.ThreadQuery{Messages: new(0), Read: client.Read{Linearizable: true}})
+		thread, err := c.Thread(ctx, id, client.ThreadQuery{Messages: new(0), Linearizable: true})
 		if err != nil {
 			return err
 		}

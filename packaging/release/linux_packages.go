@@ -50,12 +50,10 @@ func (r *release) pack(format string, p platform, binary, license, notices []byt
 		Name: "runlog", Arch: p.Arch, Platform: p.OS, Version: r.Version, Section: "database", Priority: "optional",
 		Maintainer: "The runlog authors", License: "Apache-2.0", MTime: r.Time,
 		Description: "Replicated log for runs of AI agents\nText, tool calls and state of a run are kept even if its process crashes.",
-		Overridables: nfpm.Overridables{
-			Contents: contents,
-			Depends:  []string{useradd[format]},
-			Scripts:  nfpm.Scripts{PostInstall: filepath.Join(system, "postinstall.sh"), PreRemove: filepath.Join(system, "preremove.sh")},
-			RPM:      nfpm.RPM{BuildHost: "runlog"},
-		},
+		Contents:    contents,
+		Depends:     []string{useradd[format]},
+		Scripts:     nfpm.Scripts{PostInstall: filepath.Join(system, "postinstall.sh"), PreRemove: filepath.Join(system, "preremove.sh")},
+		RPM:         nfpm.RPM{BuildHost: "runlog"},
 	})
 	if err := nfpm.PrepareForPackager(info, format); err != nil {
 		return err
