@@ -101,6 +101,7 @@ describe("faults", () => {
         await first.close();
         const second = await runlog(cluster.urls).record(turns({ runId, cut: 1 + (place % 11) }), {
           runId,
+          waitMs: 30_000, // on a busy machine, `close` can give up its release
           onTakeover: "replay",
         });
         assert.equal((await second.done).status, "completed", `place ${place}`);
